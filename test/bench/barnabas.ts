@@ -2,6 +2,7 @@
  * Benchmarks Barnabas as users run it: a real all-in-one process, with this process as the producer or consumer. Write
  * amplification is computed from the server's I/O counters.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { SecuritySettings } from '@barnabas/rpc';
 import fs from 'node:fs';
@@ -61,7 +62,7 @@ export class Subject extends Workload {
     const { bytes, topic } = await this.produce({ acks: 'all', recordBytes: 1024, totalBytes, fsync: true });
     let written = writtenBytes(pid) ?? 0;
     for (let quiet = 0; quiet < 4; ) {
-      await new Promise((resolve) => setTimeout(resolve, 500));
+      await sleep(500);
       const now = writtenBytes(pid) ?? 0;
       // An idle node still writes a few pages a second to probe its disks.
       quiet = now - written <= 64 * 1024 ? quiet + 1 : 0;

@@ -1,4 +1,5 @@
 /** Log benchmarks: the machine's upper bounds, and the performance of an all-in-one process relative to them. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Subject } from './barnabas.js';
 import { fileAppend, measureLevelDb, rawGrpc } from './machine-limits.js';
 import type { Throughput } from './machine-limits.js';
@@ -51,7 +52,7 @@ async function barnabas(bench: Bench, ceilings: Ceilings): Promise<void> {
       unit: 'ms',
       goal: atMost(subject.firstAckMs, 3000, '3,000 ms'),
     });
-    await new Promise((resolve) => setTimeout(resolve, 5000 * scale));
+    await sleep(5000 * scale);
     const idle = (subject.residentBytes() ?? 0) / MiB;
     rows.add({ name: 'resident memory, idle', value: idle, unit: 'MiB', goal: atMost(idle * MiB, 150e6, '150 MB') });
     for (const fsync of [true, false]) rows.add(await latency(subject, fsync, scale));

@@ -2,6 +2,7 @@
  * A child process of the benchmarks. Builds an image with the given number of partitions, has a real Raft node write it
  * to LevelDB as a snapshot, and restarts that node. Reports the duration of each step and the process's memory growth.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom, silentLogger } from '@barnabas/common';
 import { systemClock, systemTimers } from '@barnabas/common/node';
 import { emptyImage, MetadataDelta, snapshotChunks, SnapshotLoader } from '@barnabas/metadata';
@@ -92,7 +93,7 @@ async function main(location: string, partitions: number): Promise<SnapshotFigur
   const node = await start(store, holder);
   const started = performance.now();
   // The node's own first entry is applied, and a snapshot is due.
-  while (node.status.snapshotIndex === 0) await new Promise((resolve) => setTimeout(resolve, 2));
+  while (node.status.snapshotIndex === 0) await sleep(2);
   const writeMs = performance.now() - started;
   const { bytes } = holder;
   await node.stop();

@@ -2,6 +2,7 @@
  * SQL benchmarks on a topic of small JSON records: a grouping SELECT against a plain read, and a table maintained by a
  * persistent query.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { Subject } from './barnabas.js';
@@ -59,7 +60,7 @@ export async function benchSql({ rows, directory, scale }: Bench): Promise<void>
         const [total] = await send('SELECT sum(n) AS n FROM totals');
         return total?.['n'] === records;
       };
-      while (!(await isDone())) await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
+      while (!(await isDone())) await sleep(POLL_INTERVAL_MS);
     });
     rows.add({ name: 'a kept table of 10,000 groups catches up', value: records / kept, unit: 'records/s' });
   } finally {

@@ -10,6 +10,7 @@ import { spawn } from 'node:child_process';
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createWriteStream } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Program } from '../support/examples.js';
 
 /** `run` has handlers in key order. The last three exist only in TypeScript, and `poll` does not exist in Go. */
@@ -205,7 +206,7 @@ export async function waitFor(what: string, holds: () => boolean | Promise<boole
   const deadline = performance.now() + TIMEOUT_MS;
   while (!(await holds())) {
     if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await sleep(50);
   }
 }
 

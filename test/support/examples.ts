@@ -8,6 +8,7 @@ import { execFile, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { repository } from './node-process.js';
 import { requireTools } from './tools.js';
@@ -184,7 +185,7 @@ export async function withBuildLock<T>(language: Language, work: () => Promise<T
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
       if (!isHeld(lock)) fs.rmSync(lock, { force: true });
-      else await new Promise((resolve) => setTimeout(resolve, 100));
+      else await sleep(100);
     }
   }
   try {

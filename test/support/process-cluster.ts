@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock, systemTimers } from '@barnabas/common/node';
 import { FaultyNetwork } from './faulty-network.js';
 import { NodeProcess } from './node-process.js';
@@ -243,7 +244,7 @@ export class ProcessCluster {
     const { code, signal } = await process.exited;
     if (node.isExpectedToEnd || this.#isClosing || this.#options.onUnexpectedExit === undefined) return;
     this.#options.onUnexpectedExit(node, `exited unexpectedly with ${signal ?? `code ${code}`}`);
-    await new Promise((resolve) => setTimeout(resolve, RESTART_AFTER_MS));
+    await sleep(RESTART_AFTER_MS);
     if (node.process === process) await this.startNode(node);
   }
 

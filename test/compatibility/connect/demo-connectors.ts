@@ -1,4 +1,5 @@
 /** The two connectors of rest-calls.ts. They behave like the Java ones that Kafka's responses were recorded with. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Connector, SinkRecord, SinkTask, SinkTaskContext, SourceRecord, SourceTask } from '@barnabas/connect';
 
 const key = (name: string, type: 'string' | 'password' | 'int' | 'boolean', fallback?: string) => ({
@@ -100,7 +101,7 @@ const slowSource: Connector = {
       poll: async () => {
         if (counters.some(({ part }) => part === '1') && !slow.isOpen) {
           slow.events.push('waits');
-          while (!slow.isOpen) await new Promise((resolve) => setTimeout(resolve, 5));
+          while (!slow.isOpen) await sleep(5);
         }
         const open = counters.filter(({ at }) => at < 3);
         return open.map((counter) => {
@@ -163,7 +164,7 @@ const stubbornSource: Connector = {
       ...task,
       poll: async () => {
         const poll = ++stubborn.polls;
-        if (isFirst && poll === 2) while (!stubborn.isOpen) await new Promise((resolve) => setTimeout(resolve, 5));
+        if (isFirst && poll === 2) while (!stubborn.isOpen) await sleep(5);
         if (isFirst && poll === 3) await new Promise(() => undefined);
         return task.poll();
       },

@@ -7,6 +7,7 @@
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 export interface Call {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
@@ -188,7 +189,7 @@ async function request(base: string, { method, path: where, body, until }: Call)
     const exists = until === undefined || until.split('|').some((part) => text.includes(part));
     if ((!isBusy && exists) || performance.now() > deadline)
       return { status: response.status, body: tryParseJson(text) };
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await sleep(100);
   }
 }
 

@@ -3,6 +3,7 @@
  * and the others are not interrupted.
  */
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../../support/nodes.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
@@ -34,7 +35,7 @@ export async function restartMembers(cluster: Cluster, step: (text: string) => v
       const next = begin(name);
       programs.set(name, next);
       await next.waitForLine(/^\+/);
-      await new Promise((resolve) => setTimeout(resolve, SILENCE_MS));
+      await sleep(SILENCE_MS);
       const now = sharesOf(next.lines).join(' ');
       if (now !== share) problems.push(`${GROUP}: ${name} had ${share}, and has ${now}`);
       for (const [other, { lines }] of programs) {

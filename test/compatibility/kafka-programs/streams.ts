@@ -4,6 +4,7 @@
  * order: each word is counted 1, 2, 3 …
  */
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
 
@@ -48,7 +49,7 @@ export async function countWords(
       await Promise.all(
         values.map((value, index) => producer.send({ topic: `${application}-in`, key: `${index}`, value })),
       );
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+      await sleep(PAUSE_MS);
     }
     await producer.close();
     step(`${application}: ${RECORDS} words are written`);

@@ -7,6 +7,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { Client } from 'pg';
@@ -70,7 +71,7 @@ async function checkTableAcrossKills(directory: string): Promise<readonly string
     const expectedRows = sortRows(
       await rowsOf(client, 'SELECT user, count(*) AS n, sum(ms) AS ms FROM clicks GROUP BY user'),
     );
-    for (const until = Date.now() + 120_000; ; await new Promise((resolve) => setTimeout(resolve, 500))) {
+    for (const until = Date.now() + 120_000; ; await sleep(500)) {
       const rows = sortRows(await rowsOf(client, 'SELECT user, n, ms FROM totals'));
       if (JSON.stringify(rows) === JSON.stringify(expectedRows)) return [];
       if (Date.now() > until)

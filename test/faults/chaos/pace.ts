@@ -1,3 +1,5 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+
 /**
  * Paces a load at a steady rate, in small bursts, until stopped. A load that falls behind does not catch up in one
  * burst.
@@ -23,7 +25,7 @@ export class Pace {
 
   /** Waits for one tick, and returns the number of operations that are due. */
   async next(): Promise<number> {
-    await new Promise((resolve) => setTimeout(resolve, TICK_MS));
+    await sleep(TICK_MS);
     const nowMs = performance.now();
     this.#owed += (this.perSecond * Math.min(nowMs - this.#lastMs, MAX_BURST_MS)) / 1000;
     this.#lastMs = nowMs;

@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { reservePort } from '../../support/ports.js';
 import { requireTools } from '../../support/tools.js';
 
@@ -18,7 +19,7 @@ async function untilListening(port: number, child: ChildProcess): Promise<void> 
     });
     if (isOpen) return;
     if (child.exitCode !== null) throw new Error(`${child.spawnfile} ended with ${child.exitCode}`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await sleep(100);
   }
 }
 

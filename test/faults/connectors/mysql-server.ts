@@ -7,6 +7,7 @@ import type { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { createConnection } from 'mysql2/promise';
 import type { Connection } from 'mysql2/promise';
 import { reservePort } from '../../support/ports.js';
@@ -77,7 +78,7 @@ export class MysqlServer {
       await connection?.end();
       if (connection !== undefined) return;
       if (child.exitCode !== null) throw new Error(`MariaDB ended with ${child.exitCode}`);
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      await sleep(50);
     }
   }
 

@@ -4,6 +4,7 @@
  * and must still receive the rest.
  */
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '@barnabas/common';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { Archive, compare } from './file-sink-output.js';
@@ -112,7 +113,7 @@ export class MysqlScenario implements Scenario {
         (thrown: Error) => thrown,
       );
       if (error === undefined || /already exists|Duplicate column/.test(error.message)) return;
-      await new Promise((resolve) => setTimeout(resolve, 100));
+      await sleep(100);
     }
   }
 

@@ -7,6 +7,7 @@ import type { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '@barnabas/common';
 import { Client } from 'pg';
 import { reservePort } from '../../support/ports.js';
@@ -79,7 +80,7 @@ export class PostgresServer {
       await client.end().catch(() => undefined);
       if (isUp) return;
       if (this.#process.exitCode !== null) throw new Error(`PostgreSQL ended with ${this.#process.exitCode}`);
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      await sleep(50);
     }
   }
 

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { S3Bucket } from '@barnabas/s3';
 import { reservePort } from '../../support/ports.js';
 import { repository } from '../../support/node-process.js';
@@ -14,7 +15,7 @@ import { requireTools } from '../../support/tools.js';
 export async function freeze(pid: number | undefined, durationMs: number): Promise<void> {
   if (pid === undefined) throw new Error('the process could not be started');
   process.kill(pid, 'SIGSTOP');
-  await new Promise((resolve) => setTimeout(resolve, durationMs));
+  await sleep(durationMs);
   process.kill(pid, 'SIGCONT');
 }
 
@@ -72,7 +73,7 @@ export class S3Server {
         () => true,
         () => false,
       );
-    while (!(await responses())) await new Promise((resolve) => setTimeout(resolve, 100));
+    while (!(await responses())) await sleep(100);
     return server;
   }
 

@@ -8,6 +8,7 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { Random } from '@barnabas/common';
 import { reservePort } from '../../support/ports.js';
@@ -48,7 +49,7 @@ export class RedisServer {
     this.#process = child;
     while ((await this.request('PING')) !== 'PONG') {
       if (child.exitCode !== null) throw new Error(`Redis ended with ${child.exitCode}`);
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      await sleep(50);
     }
   }
 

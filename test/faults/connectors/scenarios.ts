@@ -6,6 +6,7 @@ import fs from 'node:fs';
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '@barnabas/common';
 import { Client } from 'pg';
 import { Archive, compare } from './file-sink-output.js';
@@ -190,7 +191,7 @@ export class PostgresScenario implements Scenario {
         (thrown: Error) => thrown,
       );
       if (error === undefined || error.message.includes('already exists')) return;
-      await new Promise((resolve) => setTimeout(resolve, 100));
+      await sleep(100);
     }
   }
 
@@ -293,7 +294,7 @@ export class S3Scenario implements Scenario {
     try {
       await first.query(`BEGIN; ${insert}`);
       await second.query(insert);
-      await new Promise((resolve) => setTimeout(resolve, random.below(50)));
+      await sleep(random.below(50));
       await first.query('COMMIT');
     } catch {
       // The server is down.

@@ -3,6 +3,7 @@
  * acks=all. After each restart, checks that every acknowledged record is present exactly once and in order. Prints a
  * line per kill. Exits with status 1 at the first anomaly, and keeps the data.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '@barnabas/common';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -37,7 +38,7 @@ async function main(): Promise<number> {
   for (let kill = 1; kill <= kills; kill++) {
     await workload.progress(200 + random.below(3000));
     // Any moment will do: the disk is busy nearly always.
-    await new Promise((resolve) => setTimeout(resolve, random.below(30)));
+    await sleep(random.below(30));
     const acknowledged = workload.acknowledged.length;
     const { ports } = server;
     await server.kill();

@@ -4,6 +4,7 @@
  *
  *   node direct-member.js HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { TopicPartition } from '@barnabas/client';
 
@@ -66,7 +67,7 @@ async function main(): Promise<void> {
       await consume();
     } catch (error) {
       console.error(error);
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_AFTER_ERROR_MS));
+      await sleep(PAUSE_AFTER_ERROR_MS);
     }
   }
   await client.close();

@@ -11,6 +11,7 @@
 import { readFileSync, mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { Server } from '../../support/server.js';
@@ -77,7 +78,7 @@ async function trial(client: BarnabasClient, due: number, meanwhile: () => Promi
     arrivals.push({ time, at: Date.now() });
   });
   const deadline = from + TRIAL_MS + 30_000;
-  while (arrivals.length < due && Date.now() < deadline) await new Promise((resolve) => setTimeout(resolve, 100));
+  while (arrivals.length < due && Date.now() < deadline) await sleep(100);
   await worker.close();
   const lateArrivals = arrivals.filter(({ time, at }) => at - Math.max(time, startedAt) > LATEST_MS);
   const lateness = arrivals.map(({ time, at }) => at - Math.max(time, startedAt)).sort((one, other) => one - other);

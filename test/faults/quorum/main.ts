@@ -7,6 +7,7 @@
  * also fails if electing a new leader took longer than twice the election timeout, which means little on a busy
  * machine.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '@barnabas/common';
 import { registersProblem } from '@barnabas/sim/linearizability';
 import fs from 'node:fs';
@@ -89,7 +90,7 @@ class Run {
     const queries: Promise<boolean>[] = [];
     while (performance.now() - stoppedAt < given.pauseSeconds * 1000) {
       queries.push(workload.readAt(leaderId, 60_000).catch(() => false));
-      await new Promise((resolve) => setTimeout(resolve, QUERY_STOPPED_EVERY_MS));
+      await sleep(QUERY_STOPPED_EVERY_MS);
     }
     const changes = workload.acknowledged - before;
     controllers.resume(leaderId);

@@ -9,6 +9,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { v1 } from '@barnabas/protocol';
 import { CertificateStore, createConnector } from '@barnabas/rpc';
@@ -88,7 +89,7 @@ class Rollout {
 
   async renew(): Promise<void> {
     await renewAll(this.cluster.directory);
-    await new Promise((resolve) => setTimeout(resolve, CONNECTIONS_MS));
+    await sleep(CONNECTIONS_MS);
     await this.#checkClosed();
     await this.#pause('All certificates and their authority are renewed');
   }

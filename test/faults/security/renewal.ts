@@ -6,6 +6,7 @@
 import { once } from 'node:events';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { CertificateStore, createConnector, HealthDefinition } from '@barnabas/rpc';
 import { makeAuthority, makeCertificate } from '@barnabas/auth';
@@ -47,7 +48,7 @@ export async function renewAll(directory: string): Promise<void> {
     everyNode((port) => acceptsCertificate(port, freshNode, old)),
   );
   // Clients read their files as often as nodes do.
-  await new Promise((resolve) => setTimeout(resolve, 12_000));
+  await sleep(12_000);
   replace(node, freshNode.key + freshNode.certificate);
   await until('every port shows a new certificate', () =>
     everyNode((port) => isSignedBy(port, freshNode, fresh), PORTS),

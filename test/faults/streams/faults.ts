@@ -1,4 +1,5 @@
 /** The faults of the streams suite, and their repair. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessCluster } from '../../support/process-cluster.js';
 import type { PlannedFault } from '../chaos/plan.js';
 import type { Instance } from './instance.js';
@@ -20,7 +21,7 @@ export async function injectFault(
   instances: readonly Instance[],
   cluster: ProcessCluster,
 ): Promise<void> {
-  const lasts = () => new Promise((resolve) => setTimeout(resolve, durationMs));
+  const lasts = () => sleep(durationMs);
   const instance = instances[Math.floor(victim * instances.length)];
   const brokers = cluster.of('broker');
   const broker = brokers[Math.floor(victim * brokers.length)];

@@ -5,6 +5,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { startNode } from '@barnabas/node';
 import type { RunningNode } from '@barnabas/node';
 import { silentLogger } from '@barnabas/common';
@@ -121,7 +122,7 @@ class OperatorSuite {
         this.failures++;
         return console.error(`FAILED  ${what}`);
       }
-      await new Promise((resolve) => setTimeout(resolve, 100));
+      await sleep(100);
     }
   }
 

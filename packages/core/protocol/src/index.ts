@@ -25,7 +25,13 @@ export * from './consumer-protocol.js';
 export * from './record-json.js';
 export * from './request-producer-ids.js';
 export * from '@barnabas/common/retry-after';
-export { checkJsonLimits, checkJsonLimitsInSteps, REQUEST_LIMITS, RequestBudget } from './request-limits.js';
+export {
+  checkJsonLimits,
+  checkJsonLimitsInSteps,
+  checkPartitionCount,
+  REQUEST_LIMITS,
+  RequestBudget,
+} from './request-limits.js';
 export { TopicPattern } from './topic-pattern.js';
 export * from './compression/index.js';
 export * from './record-batch/index.js';

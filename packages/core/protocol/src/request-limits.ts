@@ -104,3 +104,15 @@ export function tooManyElements(): BarnabasError {
     { limit },
   );
 }
+
+const MAX_NAMED_PARTITIONS = 100_000;
+
+/** Rejects a group or admin request that names too many partitions, or fewer than `min`. */
+export function checkPartitionCount(count: number, min: 0 | 1 = 0): void {
+  if (count >= min && count <= MAX_NAMED_PARTITIONS) return;
+  const rule = min === 0 ? 'may name at most' : `must name ${min} to`;
+  throw new BarnabasError(
+    'INVALID_REQUEST',
+    `A request ${rule} ${MAX_NAMED_PARTITIONS} partitions, not ${count}. Split larger lists into several requests.`,
+  );
+}

@@ -26,3 +26,5 @@ export type { ObjectStoreSettings } from './objects/open-object-store.js';
 export * from './objects/types.js';
 export { checkDatabaseFiles } from './layers/4-leveldb/corruption-check.js';
 export type { CheckedFile } from './layers/4-leveldb/corruption-check.js';
+
+export { copyOf } from './operations.js';

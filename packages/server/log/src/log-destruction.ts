@@ -1,5 +1,5 @@
 /** Applies the rule for destroying data to parts of one log. Protocol: docs/protocols/destruction.md */
-import { decideDestruction, partitionDataId } from '@barnabas/common';
+import { decideDestruction, formatPartition, partitionDataId } from '@barnabas/common';
 import type {
   DataKind,
   DestructionPermit,
@@ -8,12 +8,11 @@ import type {
   DestructionTarget,
   OffsetBounds,
 } from '@barnabas/common';
-import { nameOf } from './storage-errors.js';
 import type { TopicPartition } from './types.js';
 
 /** Describes a partition's data, by default all of it. */
 export function destructionTarget(kind: DataKind, log: TopicPartition, bounds: OffsetBounds = {}): DestructionTarget {
-  return { kind, name: nameOf(log), id: partitionDataId(log), ...bounds };
+  return { kind, name: formatPartition(log), id: partitionDataId(log), ...bounds };
 }
 
 export interface OffsetSpan {

@@ -2,11 +2,11 @@
  * Tracks whether a log is usable. A log starts online and can become offline or closed, both permanently. This is the
  * only place that decides which errors take a log offline.
  */
-import { toError } from '@barnabas/common';
+import { formatPartition, toError } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
-import { closedLog, corruptLog, failedStorage, nameOf, needsRepair } from './storage-errors.js';
+import { closedLog, corruptLog, failedStorage, needsRepair } from './storage-errors.js';
 import { CorruptEntry } from './read/stored-batches.js';
 import { isCorruption } from './repair/stored-ranges.js';
 import type { TopicPartition } from './types.js';
@@ -75,7 +75,7 @@ export class LogHealth {
     if (this.#offline !== undefined) return this.#offline;
     this.#offline = error;
     this.options.logger.error('Partition log went offline', {
-      partition: nameOf(this.log),
+      partition: formatPartition(this.log),
       action: 'check the disk, and follow the advice in the error; keep the files, which may be the only copy',
       error,
     });

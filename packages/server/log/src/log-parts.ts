@@ -1,5 +1,5 @@
 /** Creates the parts of an open log, connects them, and holds the state that they share. */
-import { EventQueue } from '@barnabas/common';
+import { EventQueue, formatPartition } from '@barnabas/common';
 import type { Clock, DestructionRule, Logger, Timers } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { ProducerMemory } from './append/producer-memory.js';
@@ -18,7 +18,6 @@ import type { LogOutline } from './repair/types.js';
 import { OnlineRepair } from './repair/online-repair.js';
 import type { RangeFetcher } from './repair/range-fetcher.js';
 import { encodeSegmentEnd, SUMMARIES } from './segments/segment-end.js';
-import { nameOf } from './storage-errors.js';
 import type { LogTail } from './read/tail-cache.js';
 import { StoredLogTier } from './tier/log-tier.js';
 import { DelayedRecords } from './retention/delayed-records.js';
@@ -107,7 +106,7 @@ export class LogParts {
         if (this.health.isClosed || this.health.offline !== undefined) return;
         const action = 'none; the index is rebuilt. If this recurs, check the disk';
         environment.logger.warn('Failed to use the key index of a partition', {
-          partition: nameOf(owner),
+          partition: formatPartition(owner),
           action,
           error,
         });
@@ -156,7 +155,7 @@ export class LogParts {
         removed: (key, offset) => this.keys.current?.removed(key, offset),
         undecodable: (baseOffset, error) =>
           environment.logger.warn('Log cleanup retained a batch whose records cannot be decoded', {
-            partition: nameOf(owner),
+            partition: formatPartition(owner),
             baseOffset,
             action: 'fix the producer that wrote it; consumers cannot decode this batch either',
             error,

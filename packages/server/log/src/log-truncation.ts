@@ -1,8 +1,7 @@
 /** Truncates an open log, or empties it and starts it at another offset. */
-import { assert } from '@barnabas/common';
+import { assert, formatPartition } from '@barnabas/common';
 import { recover } from './recovery/recovery.js';
 import { runsFrom } from './recovery/truncated-batches.js';
-import { nameOf } from './storage-errors.js';
 import { batchStart } from './read/stored-batches.js';
 import { decodeRemotePart } from './tier/tiered-log-state.js';
 import type { RemotePart } from './tier/tiered-log-state.js';
@@ -63,7 +62,7 @@ async function canAdopt(log: LogParts, part: RemotePart): Promise<boolean> {
     return true;
   } catch (error) {
     log.environment.logger.warn("Cannot use the leader's tiered storage; replicating the whole log instead", {
-      partition: nameOf(log.owner),
+      partition: formatPartition(log.owner),
       action: 'check that remote.log.storage.location is the same on all brokers, and that the store is reachable',
       error,
     });

@@ -1,14 +1,10 @@
 /** The errors of an offline log. Each is a KAFKA_STORAGE_ERROR that names the partition and the remedy. */
-import { messageOf } from '@barnabas/common';
+import { formatPartition, messageOf } from '@barnabas/common';
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { KeyRange, Neighbours } from '@barnabas/store';
 import { decodeKey } from './segments/keys.js';
 import type { TopicPartition } from './types.js';
-
-export function nameOf({ topic, partition }: Pick<TopicPartition, 'topic' | 'partition'>): string {
-  return `${topic}-${partition}`;
-}
 
 /** Without the topic and partition, the command would accept the losses of all partitions. */
 function remedyFor({ topic, partition }: TopicPartition): string {
@@ -30,7 +26,7 @@ export function damagedBatchOffline(error: BarnabasError): string {
 export function corruptLog(log: TopicPartition, offset: number, reason: string, cause?: unknown): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is corrupt at offset ${offset}: ${reason}. ${remedyFor(log)}`,
+    `${formatPartition(log)} is corrupt at offset ${offset}: ${reason}. ${remedyFor(log)}`,
     {
       topic: log.topic,
       partition: log.partition,
@@ -49,7 +45,7 @@ export function lostEnd(log: TopicPartition, from: number, to: number | undefine
   const loss = to === undefined ? 'onward may be' : `to ${to} are`;
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is damaged: records from offset ${from} ${loss} lost (${reason}). ${remedyFor(log)}`,
+    `${formatPartition(log)} is damaged: records from offset ${from} ${loss} lost (${reason}). ${remedyFor(log)}`,
     {
       topic,
       partition,
@@ -69,7 +65,7 @@ function damagedDatabase(log: TopicPartition, error: StoreError): BarnabasError 
   const loss = `${begins}${to === undefined ? ' onward' : ` to ${to}`} ${from === undefined ? 'may be' : 'are'} lost`;
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is damaged: ${loss} (${error.message}). ${remedyFor(log)}`,
+    `${formatPartition(log)} is damaged: ${loss} (${error.message}). ${remedyFor(log)}`,
     {
       topic: log.topic,
       partition: log.partition,
@@ -110,7 +106,7 @@ export function failedStorage(log: TopicPartition, error: unknown): BarnabasErro
   const remedy = REMEDIES[kind] ?? 'repair the disk and restart the broker';
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is offline: ${reason}; ${remedy}`,
+    `${formatPartition(log)} is offline: ${reason}; ${remedy}`,
     { topic: log.topic, partition: log.partition, topicId: log.topicId, kind },
     { cause: error },
   );
@@ -127,7 +123,7 @@ export function rethrowFor(log: TopicPartition): (error: unknown) => never {
 export function needsRepair(log: TopicPartition, cause: Error): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is damaged: ${cause.message}. The broker reopens it, and repairs it from other replicas.`,
+    `${formatPartition(log)} is damaged: ${cause.message}. The broker reopens it, and repairs it from other replicas.`,
     { topic: log.topic, partition: log.partition, topicId: log.topicId, kind: 'needs-repair' },
     { cause },
   );
@@ -137,7 +133,7 @@ export function needsRepair(log: TopicPartition, cause: Error): BarnabasError {
 export function closedLog(log: TopicPartition): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is closed on this broker. Refresh metadata and retry.`,
+    `${formatPartition(log)} is closed on this broker. Refresh metadata and retry.`,
     { topic: log.topic, partition: log.partition, topicId: log.topicId },
   );
 }
@@ -146,7 +142,7 @@ export function closedLog(log: TopicPartition): BarnabasError {
 export function moveInDoubt(log: TopicPartition): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `${nameOf(log)} is offline: the destination disk failed while the log was being moved. Repair the disk and restart the broker.`,
+    `${formatPartition(log)} is offline: the destination disk failed while the log was being moved. Repair the disk and restart the broker.`,
     { topic: log.topic, partition: log.partition, topicId: log.topicId },
   );
 }

@@ -1,4 +1,5 @@
 /** The error codes and messages that the replica manager returns. */
+import { formatPartition } from '@barnabas/common';
 import { refusal } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { LostOffsets } from './assignment.js';
@@ -10,14 +11,10 @@ interface LedPartition extends PartitionName {
   readonly leaderEpoch: number;
 }
 
-function nameOf({ topic, partition }: PartitionName): string {
-  return `${topic}-${partition}`;
-}
-
 export function unknownPartition(name: PartitionName): BarnabasError {
   return refusal(
     'UNKNOWN_TOPIC_OR_PARTITION',
-    `${nameOf(name)} does not exist. Check the name, create the topic, or refresh metadata.`,
+    `${formatPartition(name)} does not exist. Check the name, create the topic, or refresh metadata.`,
     { topic: name.topic, partition: name.partition },
   );
 }
@@ -37,7 +34,7 @@ export function topicIdMismatch(
 export function notLeader(name: PartitionName, leader: number, leaderEpoch: number): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `The leader of ${nameOf(name)} is broker ${leader} in epoch ${leaderEpoch}. Refresh metadata and retry.`,
+    `The leader of ${formatPartition(name)} is broker ${leader} in epoch ${leaderEpoch}. Refresh metadata and retry.`,
     { topic: name.topic, partition: name.partition, leader, leaderEpoch },
   );
 }
@@ -46,7 +43,7 @@ export function notLeader(name: PartitionName, leader: number, leaderEpoch: numb
 export function leadershipUnconfirmed(name: PartitionName, offset: number): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `This broker's log of ${nameOf(name)} does not match the records read up to offset ${offset}, and the broker cannot confirm that it is still the leader. Refresh metadata and retry.`,
+    `This broker's log of ${formatPartition(name)} does not match the records read up to offset ${offset}, and the broker cannot confirm that it is still the leader. Refresh metadata and retry.`,
     { topic: name.topic, partition: name.partition, offset },
   );
 }
@@ -62,13 +59,13 @@ export function lostReason({ topic, partition }: PartitionName, { fromOffset, to
 export function outdatedLeader(name: PartitionName, followerId: number): BarnabasError {
   return refusal(
     'KAFKA_STORAGE_ERROR',
-    `broker ${followerId} has a more recent log of ${nameOf(name)} and is taking over; this replica rejoins automatically`,
+    `broker ${followerId} has a more recent log of ${formatPartition(name)} and is taking over; this replica rejoins automatically`,
     { topic: name.topic, partition: name.partition, kind: 'behind' },
   );
 }
 
 export function noLeader(name: PartitionName): BarnabasError {
-  return refusal('LEADER_NOT_AVAILABLE', `${nameOf(name)} has no leader. Wait and retry.`, {
+  return refusal('LEADER_NOT_AVAILABLE', `${formatPartition(name)} has no leader. Wait and retry.`, {
     topic: name.topic,
     partition: name.partition,
   });
@@ -79,7 +76,7 @@ export function fencedLeaderEpoch(name: LedPartition, requested: number): Barnab
   const { topic, partition, leader, leaderEpoch } = name;
   return refusal(
     'FENCED_LEADER_EPOCH',
-    `Stale leader epoch ${requested} for ${nameOf(name)}; the current epoch is ${leaderEpoch}. Refresh metadata.`,
+    `Stale leader epoch ${requested} for ${formatPartition(name)}; the current epoch is ${leaderEpoch}. Refresh metadata.`,
     { topic, partition, asked: requested, leader, leaderEpoch },
   );
 }
@@ -87,13 +84,13 @@ export function fencedLeaderEpoch(name: LedPartition, requested: number): Barnab
 export function unknownLeaderEpoch(name: PartitionName, requested: number, current: number): BarnabasError {
   return refusal(
     'UNKNOWN_LEADER_EPOCH',
-    `Leader epoch ${requested} of ${nameOf(name)} is newer than this broker's epoch ${current}. Retry the call.`,
+    `Leader epoch ${requested} of ${formatPartition(name)} is newer than this broker's epoch ${current}. Retry the call.`,
     { topic: name.topic, partition: name.partition, asked: requested, current },
   );
 }
 
 export function offline(name: PartitionName, reason: string): BarnabasError {
-  return refusal('KAFKA_STORAGE_ERROR', `The log of ${nameOf(name)} is offline: ${reason}`, {
+  return refusal('KAFKA_STORAGE_ERROR', `The log of ${formatPartition(name)} is offline: ${reason}`, {
     topic: name.topic,
     partition: name.partition,
   });
@@ -110,7 +107,7 @@ export function diskFull(
   const kept = Math.ceil(reserveBytes / 1024 / 1024);
   return refusal(
     'KAFKA_STORAGE_ERROR',
-    `Cannot write to ${nameOf(name)}: the disk of ${directory} on broker ${brokerId} is full (the last ${kept} MiB are reserved for deletions). ${FREE_SPACE_REMEDY}`,
+    `Cannot write to ${formatPartition(name)}: the disk of ${directory} on broker ${brokerId} is full (the last ${kept} MiB are reserved for deletions). ${FREE_SPACE_REMEDY}`,
     { topic: name.topic, partition: name.partition, brokerId, directory, kind: 'no-space' },
   );
 }
@@ -123,7 +120,7 @@ export function diskHung(
 ): BarnabasError {
   return refusal(
     'KAFKA_STORAGE_ERROR',
-    `Cannot use ${nameOf(name)}: the disk of ${directory} on broker ${brokerId} is hung, and has not responded for ${stalledMs} ms. Retry; the partition resumes when an in-sync replica takes over or the disk responds.`,
+    `Cannot use ${formatPartition(name)}: the disk of ${directory} on broker ${brokerId} is hung, and has not responded for ${stalledMs} ms. Retry; the partition resumes when an in-sync replica takes over or the disk responds.`,
     { topic: name.topic, partition: name.partition, brokerId, directory, kind: 'hung' },
   );
 }
@@ -131,14 +128,14 @@ export function diskHung(
 export function isMirror(name: PartitionName): BarnabasError {
   return refusal(
     'POLICY_VIOLATION',
-    `${nameOf(name)} is a read-only mirror of a topic in another cluster. Produce to the source topic, or promote the mirror ("barnabas mirrors promote").`,
+    `${formatPartition(name)} is a read-only mirror of a topic in another cluster. Produce to the source topic, or promote the mirror ("barnabas mirrors promote").`,
     { topic: name.topic, partition: name.partition },
   );
 }
 
 /** For records that arrive from the source after the topic was promoted. */
 export function notAMirror(name: PartitionName): BarnabasError {
-  return refusal('INVALID_REQUEST', `${nameOf(name)} is no longer a mirror`, {
+  return refusal('INVALID_REQUEST', `${formatPartition(name)} is no longer a mirror`, {
     topic: name.topic,
     partition: name.partition,
   });
@@ -147,7 +144,7 @@ export function notAMirror(name: PartitionName): BarnabasError {
 export function notEnoughReplicas(name: PartitionName, isr: number, required: number): BarnabasError {
   return refusal(
     'NOT_ENOUGH_REPLICAS',
-    `The number of in-sync replicas of ${nameOf(name)} is ${isr}, but min.insync.replicas is ${required}. Nothing was written. Retry the call.`,
+    `The number of in-sync replicas of ${formatPartition(name)} is ${isr}, but min.insync.replicas is ${required}. Nothing was written. Retry the call.`,
     { topic: name.topic, partition: name.partition, isr, required },
   );
 }
@@ -155,7 +152,7 @@ export function notEnoughReplicas(name: PartitionName, isr: number, required: nu
 export function notEnoughReplicasAfterAppend(name: PartitionName, isr: number, required: number): BarnabasError {
   return refusal(
     'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
-    `The records were written to ${nameOf(name)}, but the number of in-sync replicas fell to ${isr}, below min.insync.replicas (${required})`,
+    `The records were written to ${formatPartition(name)}, but the number of in-sync replicas fell to ${isr}, below min.insync.replicas (${required})`,
     { topic: name.topic, partition: name.partition, isr, required },
   );
 }
@@ -163,7 +160,7 @@ export function notEnoughReplicasAfterAppend(name: PartitionName, isr: number, r
 export function timedOut(name: PartitionName): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',
-    `Timed out waiting for the required acks for ${nameOf(name)}. The records may have been written. Retry with an idempotent producer.`,
+    `Timed out waiting for the required acks for ${formatPartition(name)}. The records may have been written. Retry with an idempotent producer.`,
     { topic: name.topic, partition: name.partition },
   );
 }
@@ -179,22 +176,26 @@ export function unknownTopicId({ topicId, partition }: { topicId: string; partit
 export function notReplica(name: PartitionName, brokerId: number): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `Broker ${brokerId} is not a replica of ${nameOf(name)} in this leader's metadata, which may still be propagating. Retry the call.`,
+    `Broker ${brokerId} is not a replica of ${formatPartition(name)} in this leader's metadata, which may still be propagating. Retry the call.`,
     { topic: name.topic, partition: name.partition, brokerId },
   );
 }
 
 export function replicaNotReady(name: PartitionName, reason: string): BarnabasError {
-  return refusal('REPLICA_NOT_AVAILABLE', `Cannot replicate ${nameOf(name)} at present: ${reason}. Retry the call.`, {
-    topic: name.topic,
-    partition: name.partition,
-  });
+  return refusal(
+    'REPLICA_NOT_AVAILABLE',
+    `Cannot replicate ${formatPartition(name)} at present: ${reason}. Retry the call.`,
+    {
+      topic: name.topic,
+      partition: name.partition,
+    },
+  );
 }
 
 export function replicaTruncates(name: PartitionName): BarnabasError {
   return refusal(
     'NOT_LEADER_OR_FOLLOWER',
-    `This replica of ${nameOf(name)} is being reconciled with its leader. Send the request to the leader.`,
+    `This replica of ${formatPartition(name)} is being reconciled with its leader. Send the request to the leader.`,
     { topic: name.topic, partition: name.partition },
   );
 }
@@ -222,7 +223,7 @@ export function outcomeUnknown(name: LedPartition): BarnabasError {
     leader === -1 ? 'the partition has no leader' : `broker ${leader} is the leader in epoch ${leaderEpoch}`;
   return refusal(
     'REQUEST_TIMED_OUT',
-    `This broker lost leadership of ${nameOf(name)} before the write was committed (${leaderText}). The records may have been kept. Retry with an idempotent producer.`,
+    `This broker lost leadership of ${formatPartition(name)} before the write was committed (${leaderText}). The records may have been kept. Retry with an idempotent producer.`,
     { topic, partition, leader, leaderEpoch },
   );
 }
@@ -231,7 +232,7 @@ export function outcomeUnknown(name: LedPartition): BarnabasError {
 export function removedOutcomeUnknown(name: PartitionName): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',
-    `This broker's replica of ${nameOf(name)} was removed before the write was committed. If the partition still exists, the records may have been kept. Retry with an idempotent producer.`,
+    `This broker's replica of ${formatPartition(name)} was removed before the write was committed. If the partition still exists, the records may have been kept. Retry with an idempotent producer.`,
     { topic: name.topic, partition: name.partition },
   );
 }
@@ -244,7 +245,7 @@ export function leaderEpochEnded(name: LedPartition): BarnabasError {
 export function offsetNotAvailable(name: PartitionName): BarnabasError {
   return refusal(
     'OFFSET_NOT_AVAILABLE',
-    `The new leader of ${nameOf(name)} has not established its high watermark yet. Wait and retry.`,
+    `The new leader of ${formatPartition(name)} has not established its high watermark yet. Wait and retry.`,
     { topic: name.topic, partition: name.partition },
   );
 }
@@ -252,7 +253,7 @@ export function offsetNotAvailable(name: PartitionName): BarnabasError {
 export function notDeletedEverywhere(name: PartitionName, beforeOffset: number): BarnabasError {
   return refusal(
     'REQUEST_TIMED_OUT',
-    `Records of ${nameOf(name)} below offset ${beforeOffset} were deleted on the leader, but not yet on all replicas. Retry the call.`,
+    `Records of ${formatPartition(name)} below offset ${beforeOffset} were deleted on the leader, but not yet on all replicas. Retry the call.`,
     { topic: name.topic, partition: name.partition, beforeOffset },
   );
 }
@@ -260,7 +261,7 @@ export function notDeletedEverywhere(name: PartitionName, beforeOffset: number):
 export function offsetNotReplicatedYet(name: PartitionName, offset: number, highWatermark: number): BarnabasError {
   return refusal(
     'OFFSET_NOT_AVAILABLE',
-    `Offset ${offset} is beyond the high watermark ${highWatermark} of this replica of ${nameOf(name)}. Read from the leader.`,
+    `Offset ${offset} is beyond the high watermark ${highWatermark} of this replica of ${formatPartition(name)}. Read from the leader.`,
     { topic: name.topic, partition: name.partition, offset, highWatermark },
   );
 }

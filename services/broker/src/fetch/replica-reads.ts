@@ -441,7 +441,7 @@ export class ReplicaReads implements PartitionReads {
   }
 }
 
-function isInTieredStorage({ log, position }: Subscription): boolean {
+export function isInTieredStorage({ log, position }: Pick<Subscription, 'log' | 'position'>): boolean {
   return log?.tier?.isUsed === true && position < log.tier.localStartOffset;
 }
 

@@ -14,6 +14,7 @@
 import type { ReadResult } from '@barnabas/log';
 import { Fifo } from '../core/fifo.js';
 import { replicaErrors } from '../core/index.js';
+import { isInTieredStorage } from '../fetch/replica-reads.js';
 import type { HungDisks } from '../runtime/hung-disks.js';
 import type { BrokerMetrics } from '../runtime/metrics.js';
 import { alignBatchTo } from './batch-offsets.js';
@@ -257,10 +258,6 @@ export class BatchSender implements Throttled {
     // Requeue at the back for fairness.
     if (served.position < served.partition.logEndOffset) this.#queue(served);
   }
-}
-
-function isInTieredStorage({ log, position }: ServedPartition): boolean {
-  return log?.tier?.isUsed === true && position < log.tier.localStartOffset;
 }
 
 function concatBatches(batches: readonly Buffer[]): Buffer {

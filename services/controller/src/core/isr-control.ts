@@ -20,7 +20,7 @@
  */
 import { NO_LEADER } from '@barnabas/metadata';
 import type { BrokerImage, ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, checkPartitionCount } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import { serves } from './broker-states.js';
 import { Plan, rejection } from './decision.js';
@@ -28,7 +28,6 @@ import type { Decision, Unit } from './decision.js';
 import { PartitionElections, checkReplicationServed } from './leader-election.js';
 import type { PartitionAt } from './leader-election.js';
 import type { PartitionEvent } from './partition-change.js';
-import { checkPartitionCount } from './partition-names.js';
 import type { StalledDisks } from './stalled-disks.js';
 
 /** `broker` is the sender. The caller has checked its epoch. */

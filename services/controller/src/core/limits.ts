@@ -18,5 +18,3 @@ export const MAX_NAME_LENGTH = 255;
 export const MAX_BROKER_ID = 2 ** 31 - 1;
 /** Number of producer ids allocated per block (KIP-730). */
 export const PRODUCER_ID_BLOCK_SIZE = 1_000;
-/** Maximum existing partitions that one request may list. */
-export const MAX_PARTITIONS_PER_REQUEST = 100_000;

@@ -1,9 +1,8 @@
 /** Resolves the partitions listed in admin requests. */
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, checkPartitionCount } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { PartitionAt } from './leader-election.js';
-import { MAX_PARTITIONS_PER_REQUEST } from './limits.js';
 
 /** Throws UNKNOWN_TOPIC_OR_PARTITION. */
 export function partitionNamed(image: MetadataImage, name: string, number: number): PartitionAt {
@@ -27,15 +26,6 @@ export function namedPartitions(
   const once = new Map(names.map((name) => [`${name.partition}/${name.topic}`, name]));
   if (topics.length > 0) checkPartitionCount(once.size);
   return [...once.values()];
-}
-
-/** Throws INVALID_REQUEST. */
-export function checkPartitionCount(count: number): void {
-  if (count <= MAX_PARTITIONS_PER_REQUEST) return;
-  throw new BarnabasError(
-    'INVALID_REQUEST',
-    `A request may name at most ${MAX_PARTITIONS_PER_REQUEST} partitions, not ${count}. Split it into several requests.`,
-  );
 }
 
 function expand(image: MetadataImage, { topic, partitions }: v1.TopicPartitions) {

@@ -14,7 +14,7 @@
  */
 import { decideDestruction, partitionDataId } from '@barnabas/common';
 import type { ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, checkPartitionCount } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import { serves } from './broker-states.js';
 import { Plan, rejection } from './decision.js';
@@ -23,7 +23,7 @@ import { PartitionElections, checkReplicationServed } from './leader-election.js
 import type { PartitionAt } from './leader-election.js';
 import { isReassigning, sameMembers, targetOf } from './partition-change.js';
 import type { Assignment } from './partition-change.js';
-import { checkPartitionCount, namedPartitions, partitionNamed } from './partition-names.js';
+import { namedPartitions, partitionNamed } from './partition-names.js';
 import { checkDistinct, checkMayTakeReplicas } from './replica-assignment.js';
 
 export function alterReassignments(

@@ -2,7 +2,7 @@
  * Converts OpenTelemetry messages to and from OTLP's JSON encoding: lowerCamelCase names, hexadecimal ids, numeric
  * enums, and 64-bit integers as strings. Unknown fields are ignored.
  */
-import { KEEP_TURN, isObject } from '@barnabas/common';
+import { KEEP_TURN, dottedName, isObject } from '@barnabas/common';
 import type { Steps } from '@barnabas/common';
 import protobuf from 'protobufjs/minimal.js';
 import { LENGTH_DELIMITED, MAX_DEPTH } from './message-schemas.js';
@@ -105,7 +105,7 @@ export function* fromJsonValueInSteps(
       const bytes = yield* fromJsonValueInSteps(
         item,
         field.type,
-        `${pathOf(place, name)}[${index}]`,
+        `${dottedName(place, name)}[${index}]`,
         depth + 1,
         progress,
       );
@@ -114,8 +114,6 @@ export function* fromJsonValueInSteps(
   }
   return writer.finish();
 }
-
-const pathOf = (place: string, name: string): string => (place === '' ? name : `${place}.${name}`);
 
 function writeMessage(writer: protobuf.Writer, value: unknown, shape: Shape, place: string, depth: number): void {
   if (!isObject(value)) throw invalidValue(place, 'an object');
@@ -133,7 +131,7 @@ function writeMember(
 ): void {
   const field = shape.byName.get(name);
   if (field === undefined || member === null) return;
-  const childPath = pathOf(place, name);
+  const childPath = dottedName(place, name);
   if (!field.isRepeated) writeValue(writer, member, field, childPath, depth);
   else if (!Array.isArray(member)) throw invalidValue(childPath, 'an array');
   else writeValues(writer, member, field, childPath, depth);

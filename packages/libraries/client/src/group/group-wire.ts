@@ -128,7 +128,7 @@ export function fromWireOffset({ partition, error, ...offset }: v1.FetchedOffset
   };
 }
 
-function toGroupPartition({ topic, topicId = '', partition }: TopicPartition & { readonly topicId?: string }) {
+export function toGroupPartition({ topic, topicId = '', partition }: TopicPartition & { readonly topicId?: string }) {
   return { topic, topicId, partition };
 }
 

@@ -17,6 +17,7 @@ import type { TopicPartition } from '../records.js';
 import { recoveryFrom } from './core/member-rules.js';
 import { groupPartitionKey } from './group-types.js';
 import type { FetchedOffset, GroupTopicPartition } from './group-types.js';
+import { toGroupPartition } from './group-wire.js';
 
 export interface PendingAssignmentsPorts {
   fetch(partitions: readonly GroupTopicPartition[]): Promise<readonly FetchedOffset[]>;
@@ -94,7 +95,7 @@ export class PendingAssignments {
       const known = fetched.filter(({ error }) => error?.retriable !== true);
       const arrived = known.filter((offset) => this.#arriving.delete(groupPartitionKey(offset)));
       for (const { topic, partition } of arrived) this.#resumed.delete(partitionName(topic, partition));
-      if (arrived.length > 0 && !this.#isStopped) this.#ports.onArrived(arrived.map(toPartition), arrived);
+      if (arrived.length > 0 && !this.#isStopped) this.#ports.onArrived(arrived.map(toGroupPartition), arrived);
       return known;
     } catch (thrown) {
       const error = toBarnabasError(thrown);
@@ -106,8 +107,4 @@ export class PendingAssignments {
   #isResumed({ topic, partition }: TopicPartition): boolean {
     return this.#resumed.has(partitionName(topic, partition));
   }
-}
-
-function toPartition({ topic, topicId, partition }: GroupTopicPartition): GroupTopicPartition {
-  return { topic, topicId, partition };
 }

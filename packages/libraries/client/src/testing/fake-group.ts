@@ -4,6 +4,7 @@
  * model is pure, so the tests of the member's core use it too.
  */
 import { BarnabasError, TopicPattern, v1 } from '@barnabas/protocol';
+import { toGroupPartition } from '../group/group-wire.js';
 
 export interface FakeTopicPartition {
   readonly topic: string;
@@ -467,10 +468,6 @@ function reportOf(
 function checkIncarnation(member: FakeGroupMember, incarnation: number): void {
   if (incarnation >= member.incarnation) return;
   throw new BarnabasError('FENCED_MEMBER_EPOCH', `member ${member.id} goes on in a later stream`);
-}
-
-function toGroupPartition({ topic, topicId, partition }: FakeTopicPartition): v1.GroupPartition {
-  return { topic, topicId, partition };
 }
 
 function keyOf({ topicId, partition }: { readonly topicId: string; readonly partition: number }): string {

@@ -2,6 +2,7 @@
  * Configuration keys of the converters that use a schema registry. They are in a separate module so that they can be
  * described without loading the converters.
  */
+import { shortName } from '@barnabas/common';
 import type { ConfigKey } from '../api.js';
 import { oneOf } from '../config/keys.js';
 
@@ -42,9 +43,6 @@ export const REGISTRY_KEYS: readonly ConfigKey[] = [
   key('schema', 'string', '', 'Without a registry: the schema of all records, as text.'),
   key('schema.file', 'string', '', 'Without a registry: a file that contains the schema of all records.'),
 ];
-
-/** The last part of a class name. */
-export const shortName = (className: string): string => className.slice(className.lastIndexOf('.') + 1);
 
 export const JSON_SCHEMA_KEYS = [
   // A single configured schema would add nothing to what JsonConverter does without one.

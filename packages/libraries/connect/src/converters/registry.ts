@@ -5,12 +5,13 @@
  * are cached temporarily and thrown as record errors.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { shortName } from '@barnabas/common';
 import { readTextFile } from '@barnabas/common/text';
 import { headerOf } from '@barnabas/schemas';
 import type { ConnectorConfig } from '../api.js';
 import { ConfigReader } from '../config/keys.js';
 import { SchemaPending } from './converter.js';
-import { REGISTRY_KEYS, shortName } from './registry-keys.js';
+import { REGISTRY_KEYS } from './registry-keys.js';
 
 /** A schema definition and the definitions that it references, dependencies first. */
 export interface RegisteredSchema {

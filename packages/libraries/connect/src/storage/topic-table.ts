@@ -10,6 +10,7 @@
  */
 import type { BarnabasClient, Producer, ProducerRecord } from '@barnabas/client';
 import type { TopicFollower } from '@barnabas/client/follower';
+import { sleep } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, parseJson, stringifyJson } from '@barnabas/protocol';
 import type { StorageTopic } from '../config/worker-keys.js';
@@ -127,7 +128,7 @@ export class TopicTable implements Table {
         const isFenced = error instanceof BarnabasError && FENCED.includes(error.errorName);
         if (!isFenced || tries === MAX_ATTEMPTS) throw error;
         // Add jitter, because two workers that retry at the same time would fence each other again.
-        await this.#sleep(Math.random() * BACKOFF_MS * tries);
+        await sleep(this.#options.client.router.environment.timers, Math.random() * BACKOFF_MS * tries);
       }
     }
     await this.refresh();
@@ -144,10 +145,6 @@ export class TopicTable implements Table {
       key,
       value: value === null ? null : stringifyJson(value),
     }));
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#options.client.router.environment.timers.after(ms, resolve));
   }
 
   /** Reading resumes at its position, because starting over would expose stale connectors, tasks and plans. */

@@ -5,7 +5,7 @@
  * Calls to the task are serialized: `put` never overlaps with the `open` and `close` calls of a rebalance.
  */
 import type { BarnabasClient, Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
-import { messageOf, toError } from '@barnabas/common';
+import { formatPartition, messageOf, toError } from '@barnabas/common';
 import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { GivenPartition, SinkRecord, SinkTask, TopicPartitionOffset } from '../api.js';
 import { SINK_KEYS } from '../config/connector-keys.js';
@@ -28,8 +28,6 @@ const FIRST_RETRY_MS = 100;
 
 /** The consumer group of a sink's tasks, named as in Kafka Connect. */
 export const sinkGroup = (connector: string): string => `connect-${connector}`;
-
-const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`;
 
 export class SinkRun {
   readonly #run: TaskRun;
@@ -136,7 +134,7 @@ export class SinkRun {
   }
 
   async #open(partitions: readonly GivenPartition[]): Promise<void> {
-    for (const partition of partitions) this.#owned.add(nameOf(partition));
+    for (const partition of partitions) this.#owned.add(formatPartition(partition));
     await this.task.open?.(partitions);
   }
 
@@ -147,9 +145,9 @@ export class SinkRun {
 
   async #close(partitions: readonly TopicPartition[]): Promise<void> {
     for (const partition of partitions) {
-      this.#owned.delete(nameOf(partition));
-      this.#put.delete(nameOf(partition));
-      this.#committed.delete(nameOf(partition));
+      this.#owned.delete(formatPartition(partition));
+      this.#put.delete(formatPartition(partition));
+      this.#committed.delete(formatPartition(partition));
     }
     await this.task.close?.(partitions);
   }
@@ -157,8 +155,8 @@ export class SinkRun {
   #seek(to: readonly TopicPartitionOffset[]): void {
     for (const { topic, partition, offset } of to) {
       this.#consumer.seek({ topic, partition }, Number(offset));
-      this.#put.delete(nameOf({ topic, partition }));
-      this.#sought.add(nameOf({ topic, partition }));
+      this.#put.delete(formatPartition({ topic, partition }));
+      this.#sought.add(formatPartition({ topic, partition }));
     }
   }
 
@@ -169,10 +167,10 @@ export class SinkRun {
     this.#run.count('read', records.length);
     for (const raw of records) {
       // Partitions may have moved since the records were polled.
-      if (!this.#owned.has(nameOf(raw))) continue;
+      if (!this.#owned.has(formatPartition(raw))) continue;
       const record = await this.#toSinkRecord(raw);
       if (record !== undefined) batch.push(record);
-      passed.set(nameOf(raw), { topic: raw.topic, partition: raw.partition, offset: BigInt(raw.offset) + 1n });
+      passed.set(formatPartition(raw), { topic: raw.topic, partition: raw.partition, offset: BigInt(raw.offset) + 1n });
       if (!this.#topics.has(raw.topic)) {
         this.#topics.add(raw.topic);
         this.#run.listener.onTopic(raw.topic);
@@ -183,8 +181,9 @@ export class SinkRun {
     } catch (error) {
       for (const record of batch) {
         if (this.#taken.has(record)) continue;
-        const { offset } = passed.get(nameOf(record.original)) ?? record;
-        if (record.offset < offset) passed.set(nameOf(record.original), { ...record.original, offset: record.offset });
+        const { offset } = passed.get(formatPartition(record.original)) ?? record;
+        if (record.offset < offset)
+          passed.set(formatPartition(record.original), { ...record.original, offset: record.offset });
       }
       throw error;
     } finally {
@@ -224,7 +223,8 @@ export class SinkRun {
     if (this.#owned.size === 0) return;
     const safe = (await this.task.flush?.()) ?? [...this.#put.values()];
     const offsets = safe.filter(
-      (place) => this.#owned.has(nameOf(place)) && this.#committed.get(nameOf(place)) !== place.offset,
+      (place) =>
+        this.#owned.has(formatPartition(place)) && this.#committed.get(formatPartition(place)) !== place.offset,
     );
     if (offsets.length === 0) return;
     const { count } = this.#run;
@@ -239,7 +239,8 @@ export class SinkRun {
     }
     count('commits');
     count('commitSeconds', (performance.now() - startedMs) / 1_000);
-    for (const partitionOffset of offsets) this.#committed.set(nameOf(partitionOffset), partitionOffset.offset);
+    for (const partitionOffset of offsets)
+      this.#committed.set(formatPartition(partitionOffset), partitionOffset.offset);
   }
 
   async #toSinkRecord(raw: ConsumerRecord): Promise<SinkRecord | undefined> {

@@ -3,6 +3,7 @@
  * resolvers agree for most schemas, but do not name the field at fault. Changes of logical types that would silently
  * change values, such as another scale or time unit, are incompatible too.
  */
+import { shortName } from '@barnabas/common';
 import { TooManySteps } from '../schema.js';
 import type { SideNames } from '../schema.js';
 import { symbolSet, TIME_TYPES } from './avro-model.js';
@@ -88,7 +89,7 @@ class Comparison {
 
   /** One compatible branch is enough. If there is none, the branch with the same name explains why. */
   #intoUnion(all: readonly AvroType[], writer: AvroType, path: string): readonly string[] {
-    const branches = [...(branchesByName(all).get('name' in writer ? lastPart(writer.name) : '') ?? [])];
+    const branches = [...(branchesByName(all).get('name' in writer ? shortName(writer.name) : '') ?? [])];
     const comparisons = branches.map((branch) => this.compare(branch, writer, path));
     if (comparisons.some((problems) => problems.length === 0)) return [];
     const matching = branches.findIndex(
@@ -141,7 +142,7 @@ function branchesByName(branches: readonly AvroType[]): ReadonlyMap<string, Read
   if (index !== undefined) return index;
   index = new Map();
   for (const branch of branches) {
-    const names = 'name' in branch ? [branch.name, ...branch.aliases].map(lastPart) : [''];
+    const names = 'name' in branch ? [branch.name, ...branch.aliases].map(shortName) : [''];
     for (const name of names) index.set(name, (index.get(name) ?? new Set<AvroType>()).add(branch));
   }
   branchIndexes.set(branches, index);
@@ -163,10 +164,9 @@ function isSameName(
   reader: { readonly name: string; readonly aliases: readonly string[] },
   writer: { readonly name: string },
 ): boolean {
-  return lastPart(reader.name) === lastPart(writer.name) || reader.aliases.includes(writer.name);
+  return shortName(reader.name) === shortName(writer.name) || reader.aliases.includes(writer.name);
 }
 
-const lastPart = (name: string): string => name.slice(name.lastIndexOf('.') + 1);
 const describePath = (path: string): string => (path === '' ? 'the schema' : `field ${path}`);
 
 function describeType(type: AvroType): string {

@@ -3,7 +3,7 @@
  * the branches and symbols that the value uses must be readable.
  */
 import { isUtf8 } from 'node:buffer';
-import { within } from '../codec/value-codec.js';
+import { dottedName } from '@barnabas/common';
 import type { DecodeOptions, Fields } from '../codec/value-codec.js';
 import { avroProblems, isReadableAs } from './avro-compatibility.js';
 import { AvroCursor } from './avro-cursor.js';
@@ -126,7 +126,7 @@ class Decoder {
         reader.fields.find(
           (own) => own.aliases.includes(name) && !writer.fields.some((other) => other.name === own.name),
         );
-      const value = this.value(field?.type ?? type, type, within(path, name));
+      const value = this.value(field?.type ?? type, type, dottedName(path, name));
       if (field !== undefined) found.set(field.name, value);
     }
     return Object.fromEntries(

@@ -2,16 +2,8 @@
  * Checks a JavaScript value against an Avro type, and converts it to the form that avsc writes. A union value goes to
  * the branch that preserves it best, unless it names one: {"shop.Paid": {...}}.
  */
-import {
-  bytesOf,
-  checkedText,
-  entriesOf,
-  floatOf,
-  isFields,
-  toInteger,
-  typeMismatch,
-  within,
-} from '../codec/value-codec.js';
+import { dottedName } from '@barnabas/common';
+import { bytesOf, checkedText, entriesOf, floatOf, isFields, toInteger, typeMismatch } from '../codec/value-codec.js';
 import type { Fields } from '../codec/value-codec.js';
 import { bytesValue, decimalBytes, scaleOf } from './avro-decimals.js';
 import { isDefault } from './avro-model.js';
@@ -57,7 +49,7 @@ export function toAvro(type: AvroType, value: unknown, path: string): unknown {
       return Array.from(value, (item, index) => toAvro(type.items, item, `${path}[${index}]`));
     case 'map':
       return Object.fromEntries(
-        entriesOf(value, path).map(([key, item]) => [key, toAvro(type.values, item, within(path, key))]),
+        entriesOf(value, path).map(([key, item]) => [key, toAvro(type.values, item, dottedName(path, key))]),
       );
     case 'record':
       return toRecord(type, value, path);
@@ -80,12 +72,12 @@ const memberOf = (value: Fields, name: string): unknown =>
 function toRecord(type: AvroRecord, value: unknown, path: string): Fields {
   if (!isFields(value)) throw typeMismatch(path, `an object (${type.name})`, value);
   const unknown = Object.keys(value).find((name) => !type.fields.some((field) => field.name === name));
-  if (unknown !== undefined) throw new Error(`Unknown field ${within(path, unknown)} in ${type.name}`);
+  if (unknown !== undefined) throw new Error(`Unknown field ${dottedName(path, unknown)} in ${type.name}`);
   return Object.fromEntries(
     type.fields.map((field) => {
       const given = memberOf(value, field.name);
       const member = given === undefined && field.hasDefault ? defaultValue(field.type, field.default) : given;
-      return [field.name, toAvro(field.type, member, within(path, field.name))];
+      return [field.name, toAvro(field.type, member, dottedName(path, field.name))];
     }),
   );
 }

@@ -86,8 +86,6 @@ export function typeMismatch(path: string, expected: string, value: unknown): Er
   return new Error(`${path === '' ? 'the record' : `field ${path}`} must be ${expected}, but is ${given}`);
 }
 
-export const within = (path: string, name: string): string => (path === '' ? name : `${path}.${name}`);
-
 /** Accepts bytes, or a base64 string for values that come from JSON. */
 export function bytesOf(value: unknown): Buffer | undefined {
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.byteLength);

@@ -1,7 +1,7 @@
 /** Walks a JSON value together with its schema, for the checks and conversions that a validator does not make. */
-import { isObject } from '@barnabas/common';
+import { dottedName, isObject } from '@barnabas/common';
 import { ExactNumber } from '@barnabas/protocol';
-import { checkedText, entriesOf, isFields, typeMismatch, within } from '../codec/value-codec.js';
+import { checkedText, entriesOf, isFields, typeMismatch } from '../codec/value-codec.js';
 import type { Document, JsonObject, JsonSchema } from './json-document.js';
 
 /** A subschema. Its node is empty if the schema does not say plainly which one applies. */
@@ -41,7 +41,7 @@ export class JsonShapes {
       return;
     }
     for (const [name, member] of entriesOf(value, path)) {
-      if (member !== undefined) this.check(member, propertyOf(node, name), document, within(path, name));
+      if (member !== undefined) this.check(member, propertyOf(node, name), document, dottedName(path, name));
     }
   }
 

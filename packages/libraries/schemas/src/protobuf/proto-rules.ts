@@ -2,6 +2,7 @@
  * The semantic checks that protoc applies to a parsed .proto file: invalid or duplicate numbers, names and labels. The
  * messages match protoc's, so that users can search for them. Pure.
  */
+import { dottedName } from '@barnabas/common';
 import { isMessage } from './proto-file.js';
 import type { Options, ProtoEnum, ProtoField, ProtoFile, ProtoMessage, Types } from './proto-file.js';
 
@@ -60,12 +61,12 @@ class Rules {
     for (const protoEnum of enums) this.#enum(protoEnum, name);
     for (const service of services) {
       this.#define(service.name, name, 'service');
-      for (const method of service.methods) this.#define(method.name, qualify(name, service.name), 'method');
+      for (const method of service.methods) this.#define(method.name, dottedName(name, service.name), 'method');
     }
   }
 
   #define(name: string, scope: string, kind: string): void {
-    const full = qualify(scope, name);
+    const full = dottedName(scope, name);
     if (this.#defined.has(full)) {
       throw new Error(`${JSON.stringify(name)} is already defined in ${JSON.stringify(scope || this.file.package)}`);
     }
@@ -74,7 +75,7 @@ class Rules {
 
   #message(message: ProtoMessage, scope: string): void {
     const { name, fields, messages, enums, oneofs = [], reserved, extensionRanges } = message;
-    const full = qualify(scope, name);
+    const full = dottedName(scope, name);
     this.#define(name, scope, 'message');
     checkOptions(message.options, 'message', `message ${full}`);
     for (const field of fields) this.#define(field.name, full, 'field');
@@ -163,7 +164,7 @@ class Rules {
   }
 
   #enum({ name, values, reserved = [], options }: ProtoEnum, scope: string): void {
-    const full = qualify(scope, name);
+    const full = dottedName(scope, name);
     this.#define(name, scope, 'enum');
     checkOptions(options, 'enum', `enum ${full}`);
     const [first] = values;
@@ -234,5 +235,4 @@ class Rules {
 }
 
 const isInteger = (type: string): boolean => /^(?:[su]?int|s?fixed)(?:32|64)$/.test(type);
-const qualify = (scope: string, name: string): string => (scope === '' ? name : `${scope}.${name}`);
 const isIn = (number: number, [from, to]: readonly [number, number]): boolean => number >= from && number <= to;

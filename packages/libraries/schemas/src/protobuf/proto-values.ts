@@ -3,6 +3,7 @@
  * name, times are Dates, and 64-bit integers beyond 2^53 are bigints. When encoding, strings are accepted for the last
  * two.
  */
+import { dottedName } from '@barnabas/common';
 import { common, parse, Root, Type } from 'protobufjs';
 import type { Enum, Field, NamespaceBase } from 'protobufjs';
 import { readIndexes, writeIndexes } from '../codec/framing.js';
@@ -14,7 +15,6 @@ import {
   isFields,
   shorten,
   toInteger,
-  within,
   typeMismatch,
 } from '../codec/value-codec.js';
 import type { Fields, FieldType, ValueCodec } from '../codec/value-codec.js';
@@ -139,15 +139,15 @@ function toMessage(type: Type, value: unknown, path: string): Record<string, unk
     const field = Object.hasOwn(type.fields, name)
       ? type.fields[name]
       : type.fieldsArray.find((field) => camelCase(field.name) === name);
-    if (field === undefined) throw new Error(`Unknown field ${within(path, name)} in ${type.name}`);
+    if (field === undefined) throw new Error(`Unknown field ${dottedName(path, name)} in ${type.name}`);
     if (given === null || given === undefined) continue;
     const rival = (field.partOf?.oneof ?? [field.name]).find((other) => other in message);
     if (rival !== undefined)
-      throw new Error(`Only one of the fields ${within(path, rival)} and ${within(path, name)} can be set`);
-    message[field.name] = toField(field, given, within(path, name));
+      throw new Error(`Only one of the fields ${dottedName(path, rival)} and ${dottedName(path, name)} can be set`);
+    message[field.name] = toField(field, given, dottedName(path, name));
   }
   const missing = type.fieldsArray.find((field) => field.required && !(field.name in message));
-  if (missing !== undefined) throw typeMismatch(within(path, missing.name), 'set', undefined);
+  if (missing !== undefined) throw typeMismatch(dottedName(path, missing.name), 'set', undefined);
   return message;
 }
 
@@ -173,7 +173,7 @@ function toField(field: Field, value: unknown, path: string): unknown {
   if (field.map) {
     const entries = entriesOf(value, path).map(([key, item]) => [
       toMapKey(field, key, path),
-      toValue(field, item, within(path, key)),
+      toValue(field, item, dottedName(path, key)),
     ]);
     return Object.fromEntries(entries);
   }

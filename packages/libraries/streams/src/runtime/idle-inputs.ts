@@ -3,8 +3,7 @@
  * without idle partitions but waits for the others, so records are processed in timestamp order even while catching up.
  */
 import type { Consumer, TopicPartition } from '@barnabas/client';
-
-const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}-${partition}`;
+import { formatPartition } from '@barnabas/common';
 
 export class IdleInputs {
   readonly #emptySince = new Map<string, number>();
@@ -20,7 +19,7 @@ export class IdleInputs {
     if (this.maxIdleMs < 0) return true;
     if (this.#lagOf(partition) !== 0) return false;
     if (this.maxIdleMs === 0) return true;
-    const name = nameOf(partition);
+    const name = formatPartition(partition);
     const since = this.#emptySince.get(name) ?? this.now();
     this.#emptySince.set(name, since);
     return this.now() - since >= this.maxIdleMs;
@@ -28,7 +27,7 @@ export class IdleInputs {
 
   /** Called when records arrive for the partition. */
   filled(partition: TopicPartition): void {
-    this.#emptySince.delete(nameOf(partition));
+    this.#emptySince.delete(formatPartition(partition));
   }
 
   /** Returns undefined until the partition is assigned and its lag is known. */

@@ -28,10 +28,11 @@ import type { CallContext, FaultListener, MessageStream } from '@barnabas/rpc';
 import type { FanOut } from '../fan-out/fan-out.js';
 import { StreamFetches } from '../fan-out/stream-fetches.js';
 import type { StreamFetch } from '../fan-out/stream-fetches.js';
+import { partitionMessage } from './core/messages.js';
 import { outageOf } from './routing/outage.js';
 import type { ReadBuffers } from './routing/read-buffers.js';
 import { Subscription } from './core/index.js';
-import type { Assigned, Effect, IdentifiedPartition, Located, Push } from './core/index.js';
+import type { Assigned, Effect, Located, Push } from './core/index.js';
 import { FetchedBatches, encodeHeader } from './fetched-batches.js';
 import type { SubscribeMetrics } from './metrics.js';
 import { lookUp } from './offset-lookup.js';
@@ -288,7 +289,7 @@ export class SubscribeSession {
         (effect.records as FetchedBatches).release();
         return;
       case 'locate':
-        lookups.push({ ...identified(effect.partition), generation: effect.generation, end: effect.end });
+        lookups.push({ ...partitionMessage(effect.partition), generation: effect.generation, end: effect.end });
         return;
       case 'commit':
         this.#commit(subscription, membership, effect);
@@ -479,10 +480,6 @@ export class SubscribeSession {
 
 function named({ topic, partition }: { readonly topic: string; readonly partition: number }) {
   return { topic, partition };
-}
-
-function identified({ topic, topicId, partition }: IdentifiedPartition): IdentifiedPartition {
-  return { topic, topicId, partition };
 }
 
 function toAssigned(fetched: FetchedOffset): Assigned {

@@ -3,10 +3,10 @@
  * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again. The damaged
  * copies of a log are kept until its topic is deleted.
  */
-import { ConcurrencyLimit, expiryNow, partitionDataId } from '@barnabas/common';
+import { ConcurrencyLimit, expiryNow, formatPartition, partitionDataId } from '@barnabas/common';
 import type { DestructionDecision, DestructionReason, DestructionRule, Timer } from '@barnabas/common';
 import { levelStoreFactory } from '@barnabas/store';
-import { nameOf, rethrowFor } from '../storage-errors.js';
+import { rethrowFor } from '../storage-errors.js';
 import type { DeleteLogOptions, LogId, PartitionLog, StoredLog, TopicPartition } from '../types.js';
 import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { destructionTarget } from '../log-destruction.js';
@@ -299,7 +299,7 @@ export class DeletedLogs {
     await this.files.stores.rename(newest, location).catch(rethrowFor(partition));
     locations.delete(newest);
     logger.warn('Restored a stray partition log because its partition was assigned to this broker again', {
-      partition: nameOf(partition),
+      partition: formatPartition(partition),
       location,
       action: 'none',
     });

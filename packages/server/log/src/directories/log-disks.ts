@@ -7,7 +7,7 @@
  * if a directory that had logs is missing or empty, just as when a single disk is replaced. The controllers then no
  * longer rely on any data that this broker had.
  */
-import { DestructionRule } from '@barnabas/common';
+import { DestructionRule, formatPartition } from '@barnabas/common';
 import type { DiskMonitor } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
@@ -19,7 +19,7 @@ import { DEFAULT_LOG_LIMITS } from '../log-limits.js';
 import { endInterruptedMoves } from './interrupted-moves.js';
 import { LogMoves } from './log-moves.js';
 import { sampleLogs } from '../log-metrics.js';
-import { nameOf, noSuchDirectory } from '../storage-errors.js';
+import { noSuchDirectory } from '../storage-errors.js';
 import { openDirectory } from './stored-log-manager.js';
 import type { StoredLogManager } from './stored-log-manager.js';
 import type {
@@ -165,7 +165,7 @@ class LogDisks implements LogManager {
       if (!isDiskError || others.length === 0 || this.#leaving.has(idOf(log))) throw error;
       const next = this.#leastLoaded(others);
       this.options.logger.warn('Failed to create a partition log; using another directory', {
-        partition: nameOf(log),
+        partition: formatPartition(log),
         directory: disk.directory,
         error,
         action: 'check the disk',
@@ -203,7 +203,7 @@ class LogDisks implements LogManager {
   async copyAside(partition: TopicPartition, fromOffset?: number, keepMs?: number): Promise<string> {
     await this.#changing.get(idOf(partition));
     const disk = this.managersByLog.get(idOf(partition));
-    if (disk === undefined) throw new BarnabasError('KAFKA_STORAGE_ERROR', `${nameOf(partition)} is closed`);
+    if (disk === undefined) throw new BarnabasError('KAFKA_STORAGE_ERROR', `${formatPartition(partition)} is closed`);
     return disk.copyAside(partition, fromOffset, keepMs);
   }
 
@@ -403,7 +403,7 @@ function shareOf(limits: LogLimits, disks: number): LogLimits {
 function duplicateLogError(log: TopicPartition, one: string, other: string): BarnabasError {
   return new BarnabasError(
     'KAFKA_STORAGE_ERROR',
-    `The log of ${nameOf(log)} exists in both ${one} and ${other}. Both have records. Compare them with "barnabas log dump", and move the one that ends at the lower offset out of its log directory. Keep it until you have checked the partition.`,
+    `The log of ${formatPartition(log)} exists in both ${one} and ${other}. Both have records. Compare them with "barnabas log dump", and move the one that ends at the lower offset out of its log directory. Keep it until you have checked the partition.`,
     { topic: log.topic, partition: log.partition, directories: `${one},${other}` },
   );
 }

@@ -1,4 +1,5 @@
 /** Connects a log directory to its journal (store/src/layers/2-journal): sizes, the pool of databases, and log lines. */
+import { formatPartition } from '@barnabas/common';
 import { findJournal, logStoreFactory, withJournal } from '@barnabas/store';
 import type {
   FoundJournal,
@@ -12,7 +13,6 @@ import { CHECKPOINTS } from './checkpoints.js';
 import type { Checkpoints } from './checkpoints.js';
 import { parseDirectoryName } from './log-directory.js';
 import { DEFAULT_LOG_LIMITS } from '../log-limits.js';
-import { nameOf } from '../storage-errors.js';
 import type { LogManagerOptions } from '../types.js';
 import { reportFailedClose } from '../storage/store-handle.js';
 
@@ -64,7 +64,9 @@ async function recordLosses(
   ]);
   if (isUnattributed && newDirectoryId !== undefined) await checkpoints.replaceDirectoryId(newDirectoryId);
   const facts = { directory, keptAs: setAside };
-  const affected = { partitions: isUnattributed ? 'all' : suspects.slice(0, MAX_LOGGED_PARTITIONS).map(nameOf) };
+  const affected = {
+    partitions: isUnattributed ? 'all' : suspects.slice(0, MAX_LOGGED_PARTITIONS).map(formatPartition),
+  };
   const outcome = 'these partitions catch up from their leaders, or stay offline if they have no other replica';
   if (report.damage.size > 0) {
     logger.error('The journal of a log directory is damaged; the latest records of some partitions may be missing', {

@@ -5,10 +5,9 @@
  * target directory records the start of the copy, and later its completion in one synced write. After a crash, startup
  * ends the move (interrupted-moves.ts).
  */
-import { EventQueue, partitionDataId } from '@barnabas/common';
+import { EventQueue, formatPartition, partitionDataId } from '@barnabas/common';
 import type { DestructionDecision, Logger } from '@barnabas/common';
 import { destructionTarget } from '../log-destruction.js';
-import { nameOf } from '../storage-errors.js';
 import type { StoredLogManager } from './stored-log-manager.js';
 import type { TopicPartition } from '../types.js';
 import { directoryName, keyIndexName } from './log-directory.js';
@@ -48,7 +47,7 @@ export class LogMoves {
   constructor(private readonly options: LogMovesOptions) {}
 
   begin(log: TopicPartition, to: StoredLogManager): void {
-    const name = nameOf(log);
+    const name = formatPartition(log);
     this.#targets.set(name, to);
     this.#unfinished += 1;
     this.#queue
@@ -100,7 +99,7 @@ export class LogMoves {
       if (this.options.managerOf(log) !== from) return;
       throw error;
     }
-    const facts = { partition: nameOf(log), from: from.directory, to: to.directory };
+    const facts = { partition: formatPartition(log), from: from.directory, to: to.directory };
     this.options.logger.info('Moved a partition log to another directory', facts);
     try {
       await from.deleted.removeCopy(log, heldIn(to, log));

@@ -5,6 +5,7 @@
  * Reads are not serialized with retention and truncation, which may remove the data being read. That is
  * OFFSET_OUT_OF_RANGE rather than corruption, and `changing` distinguishes the two.
  */
+import { formatPartition } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
 import { BarnabasError, hasAdjacentGaps, mergeGaps, readBatchHeader } from '@barnabas/protocol';
 import type { LogHealth } from '../log-health.js';
@@ -14,7 +15,6 @@ import { abortedBatches } from '../append/log-transactions.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
 import { loadAborted } from '../segments/segment-chain.js';
 import { isCorruption, readUpToDamage } from '../repair/stored-ranges.js';
-import { nameOf } from '../storage-errors.js';
 import { contiguousBatches, CorruptEntry, readBatches } from './stored-batches.js';
 import { skipAbortedRun } from './aborted-runs.js';
 import { RecordCounter } from './record-counter.js';
@@ -51,7 +51,7 @@ class MovedToRemoteError extends BarnabasError {
   constructor(log: TopicPartition) {
     super(
       'KAFKA_STORAGE_ERROR',
-      `The requested records of ${nameOf(log)} have just been moved to remote storage. Retry.`,
+      `The requested records of ${formatPartition(log)} have just been moved to remote storage. Retry.`,
     );
   }
 }
@@ -278,7 +278,7 @@ export class LogReader {
     const { logStartOffset, logEndOffset } = this.options.state();
     return new BarnabasError(
       'OFFSET_OUT_OF_RANGE',
-      `Offset ${offset} is out of range for ${nameOf(this.options.log)}, which has offsets ${logStartOffset} to ${logEndOffset}. Reset the position.`,
+      `Offset ${offset} is out of range for ${formatPartition(this.options.log)}, which has offsets ${logStartOffset} to ${logEndOffset}. Reset the position.`,
       { offset, logStartOffset, logEndOffset },
     );
   }

@@ -1,5 +1,5 @@
 /** Opens the logs of one directory: reads a log and its checkpoint, and carries out the outcome of decide-recovery.ts. */
-import { ConcurrencyLimit, partitionDataId } from '@barnabas/common';
+import { ConcurrencyLimit, formatPartition, partitionDataId } from '@barnabas/common';
 import { StoreError } from '@barnabas/store';
 import { truncatedTo } from '../compaction/cleaner-checkpoint.js';
 import type { CheckpointedLog } from '../directories/state-checkpointer.js';
@@ -7,7 +7,7 @@ import type { LogConfig } from '../log-config.js';
 import { LogState } from '../log-state.js';
 import { CorruptEntry } from '../read/stored-batches.js';
 import { verifyFirstBatch } from '../repair/stored-ranges.js';
-import { failedStorage, lostEnd, nameOf } from '../storage-errors.js';
+import { failedStorage, lostEnd } from '../storage-errors.js';
 import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
 import { StoredPartitionLog } from '../stored-partition-log.js';
@@ -172,7 +172,7 @@ export class LogOpener {
     environment.logger.debug(
       isFromCheckpoint ? 'Resumed a partition log from its checkpoint' : 'Opened a partition log',
       {
-        partition: nameOf(partition),
+        partition: formatPartition(partition),
         outcome,
         logStartOffset: state.logStartOffset,
         logEndOffset: state.logEndOffset,
@@ -213,7 +213,7 @@ export class LogOpener {
     // The batches that fill a gap may have the epoch of a truncated run.
     if (expected.truncated !== undefined) await storage.checkpoint({ truncated: [] });
     environment.logger.warn('Brought a partition log back online without its lost records', {
-      partition: nameOf(partition),
+      partition: formatPartition(partition),
       lost: lost.map(({ fromOffset, toOffset }) => `${fromOffset} to ${toOffset - 1}`).join(', ') || 'unknown',
       action: 'none; the loss was accepted',
     });

@@ -1,8 +1,9 @@
 /** Describes the outcomes of recovery to the operator. */
+import { formatPartition } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { CorruptEntry } from '../read/stored-batches.js';
-import { corruptLog, failedStorage, lostEnd, nameOf } from '../storage-errors.js';
+import { corruptLog, failedStorage, lostEnd } from '../storage-errors.js';
 import type { TopicPartition } from '../types.js';
 import { requiredEndOf } from './decide-recovery.js';
 import type { OfflineOutcome, RecoveryFacts } from './decide-recovery.js';
@@ -48,7 +49,11 @@ export function offlineError(
 
 /** For a log that opens. */
 export function warnOfRepairs(logger: Logger, log: TopicPartition, found: Recovered, highWatermark: number): void {
-  const [partition, { defect, damagedSegmentEnds: offsets }, { logEndOffset }] = [nameOf(log), found, found.state];
+  const [partition, { defect, damagedSegmentEnds: offsets }, { logEndOffset }] = [
+    formatPartition(log),
+    found,
+    found.state,
+  ];
   if (defect !== undefined) {
     const cause = defect.kind === 'gap' ? 'unsynced writes were lost in a machine crash' : 'the last write was torn';
     logger.warn('Truncated a torn write at the end of a partition log', {

@@ -2,13 +2,13 @@
  * The repairs of one log directory. Decides whether a log is repaired as it opens, and serves other replicas from logs
  * in any state. Protocol: docs/protocols/repair.md
  */
-import { ConcurrencyLimit, partitionDataId } from '@barnabas/common';
+import { ConcurrencyLimit, formatPartition, partitionDataId } from '@barnabas/common';
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import { logOfDamagedCopy } from '../directories/log-directory.js';
 import { CorruptEntry } from '../read/stored-batches.js';
 import { decodeStateCheckpoint } from '../recovery/state-checkpoint.js';
-import { corruptLog, failedStorage, nameOf } from '../storage-errors.js';
+import { corruptLog, failedStorage } from '../storage-errors.js';
 import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
 import type { LogId, OpenLogOptions, TopicPartition } from '../types.js';
@@ -244,5 +244,5 @@ export class DirectoryRepairs implements RepairableDisk {
 }
 
 function beingOpened(log: TopicPartition): BarnabasError {
-  return new BarnabasError('KAFKA_STORAGE_ERROR', `${nameOf(log)} is being opened on this broker. Retry.`);
+  return new BarnabasError('KAFKA_STORAGE_ERROR', `${formatPartition(log)} is being opened on this broker. Retry.`);
 }

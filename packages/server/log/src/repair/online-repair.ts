@@ -5,14 +5,13 @@
  * compared with the log only when it is written, in one step with the write.
  * Protocol: docs/protocols/repair.md, section 2.
  */
-import { deferred } from '@barnabas/common';
+import { deferred, formatPartition } from '@barnabas/common';
 import type { Clock, Logger, Timers } from '@barnabas/common';
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import type { LogCompaction } from '../compaction/log-compaction.js';
 import type { LogHealth } from '../log-health.js';
 import type { LogState } from '../log-state.js';
 import { CorruptEntry } from '../read/stored-batches.js';
-import { nameOf } from '../storage-errors.js';
 import type { PartitionLog } from '../types.js';
 import type { LogStorage } from '../storage/log-storage.js';
 import { restoreEpochs, restoreSegmentEnd } from './derived-data.js';
@@ -102,7 +101,11 @@ export class OnlineRepair {
     const nothing = { verifiedBytes: 0, repairedBytes: 0 };
     if ('damage' in result) {
       if (this.hasPeers) throw health.handleFailure(result.damage);
-      return { ...nothing, nextOffset: Infinity, problem: `${nameOf(log)} is damaged: ${result.damage.message}` };
+      return {
+        ...nothing,
+        nextOffset: Infinity,
+        problem: `${formatPartition(log)} is damaged: ${result.damage.message}`,
+      };
     }
     if ('nextOffset' in result.value) return result.value;
     const { fromOffset, toOffset } = result.value;
@@ -111,7 +114,7 @@ export class OnlineRepair {
     const reason = `no other replica can supply offsets ${fromOffset} to ${toOffset - 1}`;
     // Taking the last copy offline would also cost the records that it can still serve.
     if (environment.fetcher().peers.isReplaceable(log)) throw health.handleLoss(new CorruptEntry(fromOffset, reason));
-    return { ...nothing, nextOffset: toOffset, problem: `${nameOf(log)} is damaged, and ${reason}` };
+    return { ...nothing, nextOffset: toOffset, problem: `${formatPartition(log)} is damaged, and ${reason}` };
   }
 
   /** Serves another replica's repair. It never waits for a repair of this log. */
@@ -166,7 +169,7 @@ export class OnlineRepair {
       await storage.sync();
       const action = 'none; if this recurs, replace the disk';
       environment.logger.warn('Rebuilt a damaged segment end or leader epoch', {
-        partition: nameOf(log),
+        partition: formatPartition(log),
         fromOffset,
         action,
       });
@@ -247,7 +250,7 @@ export class OnlineRepair {
   }
 
   #beingRepaired(offset: number): BarnabasError {
-    const text = `${nameOf(this.parts.log)} is damaged at offset ${offset}, and is being repaired from another replica. Retry.`;
+    const text = `${formatPartition(this.parts.log)} is damaged at offset ${offset}, and is being repaired from another replica. Retry.`;
     return new BarnabasError('OFFSET_NOT_AVAILABLE', text, { offset });
   }
 }

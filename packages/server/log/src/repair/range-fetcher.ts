@@ -4,13 +4,13 @@ import {
   ConcurrencyLimit,
   DestructionRule,
   InvariantError,
+  formatPartition,
   messageOf,
   partitionDataId,
   sleep,
 } from '@barnabas/common';
 import type { Counter, DestructionPermit } from '@barnabas/common';
 import { destructionTarget } from '../log-destruction.js';
-import { nameOf } from '../storage-errors.js';
 import type { LogManagerOptions, TopicPartition } from '../types.js';
 import type { Patch } from './fit-copy.js';
 import type { RangeCopy, RepairPeers, RepairRange } from './types.js';
@@ -131,5 +131,5 @@ export class RangeFetcher {
 }
 
 function factsOf(log: TopicPartition, { fromOffset, toOffset }: RepairRange): Record<string, string> {
-  return { partition: nameOf(log), offsets: `${fromOffset} to ${toOffset - 1}` };
+  return { partition: formatPartition(log), offsets: `${fromOffset} to ${toOffset - 1}` };
 }

@@ -8,7 +8,7 @@
  *   - The local log start offset is checkpointed before any batch below it is deleted.
  * Protocol: docs/protocols/partition-log.md, section 10.
  */
-import { partitionDataId } from '@barnabas/common';
+import { formatPartition, partitionDataId } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import type { LogConfig } from '../log-config.js';
@@ -19,7 +19,6 @@ import type { AbortedTransaction } from '../append/log-transactions.js';
 import { localRetainedFrom } from '../retention/retention.js';
 import type { RetentionInput } from '../retention/retention.js';
 import { segmentEndEntry } from '../segments/segment-end.js';
-import { nameOf } from '../storage-errors.js';
 import type {
   LocalRetentionResult,
   LogTier,
@@ -239,7 +238,7 @@ export class StoredLogTier implements LogTier {
       const isNeeded = segment.endOffset > this.localStartOffset && segment.baseOffset < to && this.#isOwned(segment);
       if (!isNeeded || (await remote.isComplete(segment))) continue;
       this.parts.logger.warn('Keeping local segments because their object in tiered storage is incomplete', {
-        partition: nameOf(this.parts.log),
+        partition: formatPartition(this.parts.log),
         object: segment.name,
         action: 'check remote storage; the leader uploads the object again if it still has the records',
       });
@@ -300,7 +299,7 @@ export class StoredLogTier implements LogTier {
         .sort((a, b) => b.endOffset - a.endOffset)[0];
     const segment = holding(await this.#known(remote)) ?? holding(await this.#refreshed(remote));
     if (segment === undefined) {
-      const name = nameOf(this.parts.log);
+      const name = formatPartition(this.parts.log);
       throw new BarnabasError(
         'KAFKA_STORAGE_ERROR',
         `Remote storage has no object that contains offset ${offset} of ${name}`,
@@ -352,7 +351,7 @@ export class StoredLogTier implements LogTier {
     if (this.parts.remote !== undefined) return this.parts.remote;
     throw new BarnabasError(
       'KAFKA_STORAGE_ERROR',
-      `${nameOf(this.parts.log)} has records below offset ${this.local} in remote storage, which is not configured on this broker. Set remote.log.storage.location.`,
+      `${formatPartition(this.parts.log)} has records below offset ${this.local} in remote storage, which is not configured on this broker. Set remote.log.storage.location.`,
     );
   }
 }

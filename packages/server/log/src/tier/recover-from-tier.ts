@@ -3,7 +3,7 @@
  * Objects hold only batches, so each is read once to derive epochs, timestamps, producers and aborted transactions.
  * An interrupted recovery can be repeated. Protocol: docs/protocols/partition-log.md, section 10.
  */
-import { partitionDataId } from '@barnabas/common';
+import { formatPartition, partitionDataId } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
 import { outcomeOf } from '../append/log-transactions.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
@@ -11,7 +11,6 @@ import { LogDestruction } from '../log-destruction.js';
 import { LeaderEpochs, LogState } from '../log-state.js';
 import { scanLog } from '../recovery/scan-log.js';
 import type { ScanOptions } from '../recovery/scan-log.js';
-import { nameOf } from '../storage-errors.js';
 import type { LogEnvironment } from '../log-parts.js';
 import type { RemoteSegments, TopicPartition } from '../types.js';
 import type { RemoteSegment } from './remote-segment.js';
@@ -30,7 +29,7 @@ export async function recoverFromTier(
   const { remote, storage, logger, rule } = environment;
   const { localStartOffset, logStartOffset = 0, maxLeaderEpoch } = options;
   if (remote === undefined) return localStartOffset;
-  const partition = nameOf(log);
+  const partition = formatPartition(log);
   const fail = (cause: unknown): never => {
     const message = `Cannot recover ${partition} from tiered storage: ${toBarnabasError(cause).message}. Repair remote storage, or move a damaged object out of it, and restart the broker.`;
     throw new BarnabasError('KAFKA_STORAGE_ERROR', message, {}, { cause });

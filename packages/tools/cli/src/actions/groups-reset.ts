@@ -3,6 +3,7 @@
  * computes the new offsets. A group with active members is rejected, because their commits would overwrite the reset.
  */
 import type { Admin, OffsetQuery } from '@barnabas/client';
+import { formatPartition } from '@barnabas/common';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError, hasCode } from '../errors.js';
 import { formatOffsets, parseOffsets } from '../groups/reset-file.js';
@@ -214,7 +215,10 @@ export async function committedOf(admin: Admin, groupId: string): Promise<Readon
   const offsets = await admin.listGroupOffsets(groupId);
   const existing = offsets.filter(({ offset }) => offset >= 0);
   return new Map(
-    existing.map(({ topic, partition, offset }) => [nameOf({ topic, partition }), { topic, partition, offset }]),
+    existing.map(({ topic, partition, offset }) => [
+      formatPartition({ topic, partition }),
+      { topic, partition, offset },
+    ]),
   );
 }
 
@@ -224,7 +228,7 @@ export async function plan(
   committed: ReadonlyMap<string, Committed>,
   timestamp: number | undefined,
 ): Promise<readonly PlannedOffset[]> {
-  const committedOf = (target: ResetTarget) => committed.get(nameOf(target))?.offset;
+  const committedOf = (target: ResetTarget) => committed.get(formatPartition(target))?.offset;
   /** Query only the leaders whose offsets are needed. A reset from a file needs none. */
   const listOffsets = async (spec: OffsetQuery['spec'], isSelected: (target: ResetTarget) => boolean) => {
     const requested = targets.filter(isSelected);
@@ -289,8 +293,4 @@ export async function fileOffsets(context: CommandContext, file: string): Promis
   const make = 'Create the file with "barnabas groups reset-offsets … --export".';
   const { text, where } = await readText(context, file, { what: 'the offsets file', make });
   return parseOffsets(text, where);
-}
-
-function nameOf({ topic, partition }: NamedPartition): string {
-  return `${topic}-${partition}`;
 }

@@ -4,6 +4,7 @@
  */
 import { writeFile } from 'node:fs/promises';
 import type { Admin } from '@barnabas/client';
+import { formatPartition } from '@barnabas/common';
 import { isSameList } from '@barnabas/common/values';
 import { movedReplicas, planReassignment } from '@barnabas/metadata/placement';
 import { writeFailure } from '@barnabas/common/text';
@@ -11,7 +12,7 @@ import type { PartitionReplicas } from '@barnabas/metadata/placement';
 import type { Action, CommandContext } from '../command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError } from '../errors.js';
 import { formatPlan, parsePlan } from '../reassign/plan-file.js';
-import { begin, nameOf, placesOf, moveStatuses, unthrottle } from '../reassign/moves.js';
+import { begin, placesOf, moveStatuses, unthrottle } from '../reassign/moves.js';
 import type { StartMovesOptions, PlanState, MoveStatus } from '../reassign/moves.js';
 import { count } from '../text/quantities.js';
 import { readText } from '../text/read-file.js';
@@ -119,8 +120,8 @@ export const cancel: Action<CancelFlags> = async (context, _args, flags) => {
   return context.withClient(async (client) => {
     const admin = client.admin();
     const ongoing = await admin.listPartitionReassignments();
-    const wanted = plan === undefined ? undefined : new Set(plan.map(nameOf));
-    const cancelled = ongoing.filter((item) => wanted?.has(nameOf(item)) ?? true);
+    const wanted = plan === undefined ? undefined : new Set(plan.map(formatPartition));
+    const cancelled = ongoing.filter((item) => wanted?.has(formatPartition(item)) ?? true);
     if (cancelled.length > 0) {
       await admin.alterPartitionReassignments(
         cancelled.map(({ topic, partition }) => ({ topic, partition, replicas: null })),

@@ -1,5 +1,6 @@
 /** `barnabas share-groups …`. */
 import type { Admin, OffsetSpec, ShareGroupAdmin, ShareGroupDescription } from '@barnabas/client';
+import { formatPartition } from '@barnabas/common';
 import type { Action } from '../command-context.js';
 import { CliError, UsageError, hasCode } from '../errors.js';
 import type { ShareGroupState } from '../groups/option-parsers.js';
@@ -178,8 +179,8 @@ export const deleteShareOffsets: Action<DeleteOffsetsFlags> = async (context, [g
   const forgotten = await context.withClient(async (client) => {
     const admin = client.admin();
     const [group] = await admin.shareGroups().describe([groupId]);
-    const known = new Set(group?.partitions.map(nameOf));
-    const partitions = (await partitionsOf(admin, topic)).filter((item) => known.has(nameOf(item)));
+    const known = new Set(group?.partitions.map(formatPartition));
+    const partitions = (await partitionsOf(admin, topic)).filter((item) => known.has(formatPartition(item)));
     const names = topic.map((item) => item.topic).join(', ');
     if (partitions.length === 0) throw new CliError(`Group ${groupId} has no offsets for ${names}`);
     const offsets = partitions.map((partition) => ({ ...partition, startOffset: FORGOTTEN }));
@@ -190,8 +191,6 @@ export const deleteShareOffsets: Action<DeleteOffsetsFlags> = async (context, [g
   else context.note(`deleted the offsets of group ${groupId} for ${count(forgotten.length, 'partition')}`);
   return undefined;
 };
-
-const nameOf = ({ topic, partition }: NamedPartition): string => `${topic}-${partition}`;
 
 export const deleteShareGroups: Action<GroupsFlags & ConfirmFlags> = async (context, args, flags) => {
   const groupIds = await context.withClient(async (client) => {

@@ -3,6 +3,7 @@
  * connector, converter and transform.
  */
 import { createRequire } from 'node:module';
+import { shortName } from '@barnabas/common';
 import type { ConnectorModule } from '@barnabas/connect';
 import {
   COMMON_KEYS,
@@ -82,5 +83,3 @@ function toEntry({ name, type, default: text, documentation }: ConfigKey): KeyEn
     meaning: documentation,
   };
 }
-
-const shortName = (className: string): string => className.slice(className.lastIndexOf('.') + 1);

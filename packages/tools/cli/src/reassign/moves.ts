@@ -4,6 +4,7 @@
  */
 import { PartialFailureError } from '@barnabas/client';
 import type { Admin, OngoingReassignment, ReplicaLogDir, TopicDescription } from '@barnabas/client';
+import { formatPartition } from '@barnabas/common';
 import { isSameList } from '@barnabas/common/values';
 import type { PartitionReplicas } from '@barnabas/metadata/placement';
 import { CliError, hasCode } from '../errors.js';
@@ -28,7 +29,10 @@ export async function begin(
   { throttle, additional = false, forbidReplicationFactorChange = false, allowHealing = false }: StartMovesOptions,
 ): Promise<void> {
   const before = await currentPlaces(admin, plan);
-  const moves = plan.map((item) => ({ ...item, before: (before.get(nameOf(item)) ?? throwMissing(item)).settled }));
+  const moves = plan.map((item) => ({
+    ...item,
+    before: (before.get(formatPartition(item)) ?? throwMissing(item)).settled,
+  }));
   const ongoing = await admin.listPartitionReassignments();
   if (!additional) assertNoOngoingMoves(ongoing);
   // Set the directories first, so that brokers create new logs in the requested place.
@@ -70,9 +74,9 @@ function otherMovesOfTopics(
   ongoing: readonly OngoingReassignment[],
 ): readonly Move[] {
   const topics = new Set(plan.map(({ topic }) => topic));
-  const planned = new Set(plan.map(nameOf));
+  const planned = new Set(plan.map(formatPartition));
   return ongoing
-    .filter((item) => topics.has(item.topic) && !planned.has(nameOf(item)))
+    .filter((item) => topics.has(item.topic) && !planned.has(formatPartition(item)))
     .map(({ topic, partition, replicas, addingReplicas, removingReplicas }) => ({
       topic,
       partition,
@@ -95,13 +99,17 @@ export interface PlanState {
 
 export async function moveStatuses(admin: Admin, plan: readonly PartitionReplicas[]): Promise<PlanState> {
   // Query in this order, so that a move that finishes between the two responses is seen as complete.
-  const ongoing = new Set((await admin.listPartitionReassignments()).map(nameOf));
+  const ongoing = new Set((await admin.listPartitionReassignments()).map(formatPartition));
   const places = await currentPlaces(admin, plan);
   return {
     plan,
     moveStatuses: plan.map((item) => {
-      const place = places.get(nameOf(item));
-      return { ...item, current: place?.replicas ?? [], state: moveStatusOf(item, place, ongoing.has(nameOf(item))) };
+      const place = places.get(formatPartition(item));
+      return {
+        ...item,
+        current: place?.replicas ?? [],
+        state: moveStatusOf(item, place, ongoing.has(formatPartition(item))),
+      };
     }),
   };
 }
@@ -138,7 +146,7 @@ async function currentPlaces(
 ): Promise<ReadonlyMap<string, Placement>> {
   const names = new Set(plan.map(({ topic }) => topic));
   const topics = (await admin.listTopics({ internal: true })).filter(({ name }) => names.has(name));
-  return new Map(topics.flatMap(placesOf).map((item) => [nameOf(item), item]));
+  return new Map(topics.flatMap(placesOf).map((item) => [formatPartition(item), item]));
 }
 
 export interface Placement extends PartitionReplicas {
@@ -164,8 +172,4 @@ function throwMissing({ topic, partition }: PartitionReplicas): never {
   throw new CliError(
     `The plan includes ${topic}-${partition}, which does not exist. See "barnabas topics describe ${topic}".`,
   );
-}
-
-export function nameOf({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
-  return `${topic}-${partition}`;
 }

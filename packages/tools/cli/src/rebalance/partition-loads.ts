@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Admin, BrokerLogDirs, OffsetQuery } from '@barnabas/client';
 import { countRecordsFrom } from '@barnabas/client/internals';
-import { machineOf } from '@barnabas/common';
+import { formatPartition, machineOf } from '@barnabas/common';
 import { serves } from '@barnabas/metadata/placement';
 import type { BalancedBroker, PartitionLoad } from '@barnabas/metadata/placement';
 import { CliError } from '../errors.js';
-import { nameOf, placesOf } from '../reassign/moves.js';
+import { placesOf } from '../reassign/moves.js';
 
 export interface ClusterLoads {
   readonly brokers: readonly BalancedBroker[];
@@ -35,7 +35,7 @@ export async function measureLoads(admin: Admin, measureMs: number, signal: Abor
   const partitions = topics.flatMap((topic) =>
     placesOf(topic).map((place): PartitionLoad => {
       const { isr = [] } = topic.partitions[place.partition] ?? {};
-      const name = nameOf(place);
+      const name = formatPartition(place);
       return {
         topic: place.topic,
         partition: place.partition,
@@ -67,7 +67,7 @@ function sizesOf(brokers: readonly BrokerLogDirs[]): ReadonlyMap<string, number>
   for (const { logDirs } of brokers) {
     for (const { replicas } of logDirs) {
       for (const replica of replicas) {
-        const name = nameOf(replica);
+        const name = formatPartition(replica);
         if (!replica.isFuture) sizes.set(name, Math.max(replica.sizeBytes, sizes.get(name) ?? 0));
       }
     }
@@ -128,7 +128,7 @@ async function writtenRecords(
   return new Map(
     ledPartitions.map((place, index) => {
       const records = held[index] ?? 0;
-      return [nameOf(place), records > 0 ? (written[index] ?? 0) / records / seconds : 0];
+      return [formatPartition(place), records > 0 ? (written[index] ?? 0) / records / seconds : 0];
     }),
   );
 }

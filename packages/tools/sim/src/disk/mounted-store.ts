@@ -6,7 +6,7 @@
  * fsync of LevelDB's write-ahead log. A failed sync drops that data, and the next one succeeds: only the product's
  * FailureLatch, which LevelStore also uses, makes the failure permanent (KV6).
  */
-import { StoreError } from '@barnabas/store';
+import { StoreError, copyOf } from '@barnabas/store';
 import type { Entry, FailureLatch, KeyRange, KeyValueStore, MemoryStore, ReadOptions } from '@barnabas/store';
 import type { StoreOperation, WriteOptions } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';
@@ -132,9 +132,4 @@ export class MountedStore implements KeyValueStore {
       if (this.#inFlight === 0) this.#whenQuiet?.();
     }
   }
-}
-
-function copyOf(operation: StoreOperation): StoreOperation {
-  const key = Buffer.from(operation.key);
-  return operation.type === 'del' ? { type: 'del', key } : { type: 'put', key, value: Buffer.from(operation.value) };
 }

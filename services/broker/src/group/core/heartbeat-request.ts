@@ -2,11 +2,11 @@
  * The heartbeat request and response, and the validation that does not depend on group state. Errors: INVALID_GROUP_ID,
  * INVALID_REQUEST, INVALID_TOPIC_EXCEPTION, INVALID_REGULAR_EXPRESSION, UNSUPPORTED_ASSIGNOR.
  */
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, checkPartitionCount } from '@barnabas/protocol';
 import type { TopicPattern } from '@barnabas/protocol';
 import type { TopicPartitionId } from '../../coordinator/core/partition-key.js';
 import { JOINING_EPOCH, STATIC_LEAVING_EPOCH } from './group-image.js';
-import { checkGroupId, checkId, checkPartitionCount, checkTopicNames } from './limits.js';
+import { checkGroupId, checkId, checkTopicNames } from './limits.js';
 import { checkAssignorName } from './target-assignment.js';
 import type { AssignmentContext } from './target-assignment.js';
 

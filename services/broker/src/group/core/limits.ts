@@ -6,8 +6,6 @@ import { BarnabasError } from '@barnabas/protocol';
 export const MAX_ID_LENGTH = 255;
 /** Maximum number of topic names in one subscription. */
 export const MAX_TOPICS_PER_SUBSCRIPTION = 10_000;
-/** Maximum number of partitions in one offset commit, fetch or deletion, or in one ownership report. */
-export const MAX_PARTITIONS_PER_REQUEST = 100_000;
 
 export function checkGroupId(groupId: string): void {
   if (groupId !== '' && groupId.length <= MAX_ID_LENGTH) return;
@@ -36,14 +34,6 @@ export function checkTopicNames(names: readonly string[]): void {
     const problem = topicNameProblem(name);
     if (problem !== undefined) throw new BarnabasError('INVALID_TOPIC_EXCEPTION', problem);
   }
-}
-
-export function checkPartitionCount(count: number): void {
-  if (count <= MAX_PARTITIONS_PER_REQUEST) return;
-  throw new BarnabasError(
-    'INVALID_REQUEST',
-    `A request may name at most ${MAX_PARTITIONS_PER_REQUEST} partitions, not ${count}. Split it into several requests.`,
-  );
 }
 
 /** The UTF-8 length of a string in bytes. A lone surrogate counts as three, as it does when encoded. */

@@ -19,7 +19,7 @@
  */
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, checkPartitionCount } from '@barnabas/protocol';
 import { hasExpired } from '../../coordinator/core/coordinator-shard.js';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
@@ -28,7 +28,7 @@ import { isLate } from './commit-order.js';
 import type { CommitPosition } from './commit-order.js';
 import { stateOf } from './group-image.js';
 import type { CommittedOffset, GroupImage, MemberImage } from './group-image.js';
-import { checkGroupId, checkPartitionCount, utf8Length } from './limits.js';
+import { checkGroupId, utf8Length } from './limits.js';
 import { staleEpoch, validMember } from './member-fencing.js';
 import { groupTombstones, offsetCommitRecord, offsetTombstone } from './member-records.js';
 import { rejectionOf } from './decision-plan.js';

@@ -6,14 +6,13 @@
  * which also include those of group-partitions.ts, are in each result.
  */
 import type { MetadataImage } from '@barnabas/metadata';
-import { errorToProto } from '@barnabas/protocol';
+import { checkPartitionCount, errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import { checkGroupId, rejectionOf } from '../core/index.js';
 import type { CommitRequest, OffsetToCommit } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
 import { completePartition, resolvePartition } from '../group-partitions.js';
 import { errorOf } from '../../coordinator/response-error.js';
-import { checkPartitionCount } from './limits.js';
 
 const NO_MEMBER_EPOCH = -1;
 

@@ -6,7 +6,7 @@
  * COORDINATOR_NOT_AVAILABLE, REQUEST_TIMED_OUT).
  */
 import type { MetadataImage } from '@barnabas/metadata';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, checkPartitionCount } from '@barnabas/protocol';
 import type { TopicPattern, v1 } from '@barnabas/protocol';
 import { peerHost } from '@barnabas/rpc';
 import type { CallContext } from '@barnabas/rpc';
@@ -15,7 +15,6 @@ import type { HeartbeatRequest, TopicPartitionId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
 import { resolvePartition, named } from '../group-partitions.js';
 import { errorOf } from '../../coordinator/response-error.js';
-import { checkPartitionCount } from './limits.js';
 
 export async function consumerGroupHeartbeat(
   request: v1.ConsumerGroupHeartbeatRequest,

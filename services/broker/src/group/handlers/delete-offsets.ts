@@ -5,14 +5,13 @@
  * GROUP_ID_NOT_FOUND, and those of coordinator-runtime.ts and coordinator.ts. Per-partition errors are in each result:
  * GROUP_SUBSCRIBED_TO_TOPIC, and those of group-partitions.ts.
  */
-import { errorToProto } from '@barnabas/protocol';
+import { checkPartitionCount, errorToProto } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import { checkGroupId, rejectionOf } from '../core/index.js';
 import type { TopicPartitionId } from '../core/index.js';
 import type { GroupCoordinator } from '../group-coordinator.js';
 import { completePartition, resolvePartition } from '../group-partitions.js';
 import { errorOf } from '../../coordinator/response-error.js';
-import { checkPartitionCount } from './limits.js';
 
 export async function deleteOffsets(
   { groupId, partitions }: v1.DeleteOffsetsRequest,

@@ -3,8 +3,8 @@
  * manual commits.
  */
 import type { Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
+import { formatPartition } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { nameOf } from '../truth/ledger.js';
 import type { Worker } from '../truth/ledger.js';
 import type { MemberOptions, GroupMember, TopicSubscription } from './group-member.js';
 import { resolveTopicId } from './resolve-topic-id.js';
@@ -53,15 +53,15 @@ export class ConsumerMember implements GroupMember, Worker {
   }
 
   isProcessing(name: string): boolean {
-    return !this.#isFinished && this.#consumer.assignment().some((item) => nameOf(item) === name);
+    return !this.#isFinished && this.#consumer.assignment().some((item) => formatPartition(item) === name);
   }
 
   subscribe(topicSubscription: TopicSubscription): void {
     const { ledger } = this.parts.world;
     this.#consumer.subscribe(topicSubscription, {
       onAssigned: (partitions) => this.#onAssigned(partitions),
-      onRevoked: (partitions) => ledger.released(this, partitions.map(nameOf)),
-      onLost: (partitions) => ledger.released(this, partitions.map(nameOf)),
+      onRevoked: (partitions) => ledger.released(this, partitions.map(formatPartition)),
+      onLost: (partitions) => ledger.released(this, partitions.map(formatPartition)),
     });
   }
 
@@ -71,13 +71,13 @@ export class ConsumerMember implements GroupMember, Worker {
 
   rewind(): void {
     const { rng, ledger } = this.parts.world;
-    const assigned = this.#consumer.assignment().filter((item) => ledger.has(this, nameOf(item)));
+    const assigned = this.#consumer.assignment().filter((item) => ledger.has(this, formatPartition(item)));
     if (assigned.length === 0) return;
     const partition = rng.pick(assigned);
     try {
       const offset = rng.between(0, this.#consumer.position(partition));
       this.#consumer.seek(partition, offset);
-      ledger.sought(this, nameOf(partition), offset);
+      ledger.sought(this, formatPartition(partition), offset);
     } catch (error) {
       this.#onRejected('seek', error);
     }
@@ -101,7 +101,7 @@ export class ConsumerMember implements GroupMember, Worker {
   #onAssigned(partitions: readonly TopicPartition[]): void {
     const { world } = this.parts;
     const topicPartitions = partitions.map((partition) => resolveTopicId(this.parts.world, this, partition));
-    world.ledger.released(this, topicPartitions.map(nameOf));
+    world.ledger.released(this, topicPartitions.map(formatPartition));
     world.runCheck(() => world.ledger.assigned(this, topicPartitions));
   }
 
@@ -125,7 +125,7 @@ export class ConsumerMember implements GroupMember, Worker {
 
   async #handle({ topic, partition, offset, value }: ConsumerRecord): Promise<void> {
     const { world, process } = this.parts;
-    world.runCheck(() => world.ledger.received(this, nameOf({ topic, partition }), offset, value));
+    world.runCheck(() => world.ledger.received(this, formatPartition({ topic, partition }), offset, value));
     if (this.#busyMs === 0) return;
     const ms = this.#busyMs;
     this.#busyMs = 0;

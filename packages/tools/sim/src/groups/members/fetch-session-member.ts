@@ -6,9 +6,9 @@
 import { FetchSession, GroupCalls, Membership } from '@barnabas/client/internals';
 import type { FetchedOffset, GroupTopicPartition, OffsetOfMember } from '@barnabas/client';
 import type { ClusterRouter, FetchedData, FetchSubscription, ResumedMember } from '@barnabas/client/internals';
+import { formatPartition } from '@barnabas/common';
 import { BarnabasError, decodeRecords, splitBatches, v1 } from '@barnabas/protocol';
 import { Violation } from '../../kernel/violation.js';
-import { nameOf } from '../truth/ledger.js';
 import type { Worker } from '../truth/ledger.js';
 import type { MemberIdentity } from '../world.js';
 import { patternOf, topicsOf } from './group-member.js';
@@ -130,7 +130,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
     const cursor = rng.pick(assigned);
     cursor.position = rng.between(0, cursor.position);
     cursor.rewinds += 1;
-    ledger.sought(this, nameOf(cursor), cursor.position);
+    ledger.sought(this, formatPartition(cursor), cursor.position);
     this.#read(cursor);
   }
 
@@ -184,7 +184,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
     const { world } = this.parts;
     world.runCheck(() => world.ledger.assigned(this, partitions));
     for (const [index, partition] of partitions.entries()) {
-      const name = nameOf(partition);
+      const name = formatPartition(partition);
       const stored = Math.max(0, committed[index]?.offset ?? 0);
       const own = this.#isAbandoned ? undefined : this.#resumed.get(positionKey(partition));
       if (own !== undefined) world.ledger.sought(this, name, own);
@@ -204,8 +204,8 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
 
   #onRevoked(partitions: readonly GroupTopicPartition[], graceMs: number): void {
     const { world, process } = this.parts;
-    const names = new Set(partitions.map(nameOf));
-    const revoked = [...this.#cursors.values()].filter((reading) => names.has(nameOf(reading)));
+    const names = new Set(partitions.map(formatPartition));
+    const revoked = [...this.#cursors.values()].filter((reading) => names.has(formatPartition(reading)));
     for (const cursor of revoked) {
       cursor.isRevoked = true;
       cursor.subscription?.close();
@@ -215,7 +215,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
     const releaseLocally = (): void => {
       if (isRemoved) return;
       isRemoved = true;
-      for (const cursor of revoked) if (this.#cursors.get(nameOf(cursor)) === cursor) this.#forget(cursor);
+      for (const cursor of revoked) if (this.#cursors.get(formatPartition(cursor)) === cursor) this.#forget(cursor);
     };
     // The membership releases them itself when the grace period ends.
     process.scope.after(Math.max(0, graceMs - 1), releaseLocally, 'grace');
@@ -237,8 +237,8 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
 
   #forget(cursor: PartitionCursor): void {
     cursor.subscription?.close();
-    this.#cursors.delete(nameOf(cursor));
-    this.parts.world.ledger.released(this, [nameOf(cursor)]);
+    this.#cursors.delete(formatPartition(cursor));
+    this.parts.world.ledger.released(this, [formatPartition(cursor)]);
   }
 
   // --- reading ---
@@ -270,7 +270,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
   }
 
   #isCurrent(cursor: PartitionCursor): boolean {
-    return !this.#isFinished && !cursor.isRevoked && this.#cursors.get(nameOf(cursor)) === cursor;
+    return !this.#isFinished && !cursor.isRevoked && this.#cursors.get(formatPartition(cursor)) === cursor;
   }
 
   #onReceived(cursor: PartitionCursor, subscription: FetchSubscription, data: FetchedData): void {
@@ -293,7 +293,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
     for (const { bytes } of splitBatches(data.batches)) {
       for (const { offset, value } of decodeRecords(bytes)) {
         if (offset < cursor.position) continue;
-        world.runCheck(() => world.ledger.received(this, nameOf(cursor), offset, value));
+        world.runCheck(() => world.ledger.received(this, formatPartition(cursor), offset, value));
         cursor.position = offset + 1;
       }
     }
@@ -304,7 +304,7 @@ export class FetchSessionMember implements GroupMember, MemberIdentity, Worker {
   #onFailed(cursor: PartitionCursor, error: unknown): void {
     const { world, process } = this.parts;
     if (!(error instanceof BarnabasError)) return world.fail(error);
-    world.trace.note(`  ${this.name} cannot read ${nameOf(cursor)}: ${error.errorName}`);
+    world.trace.note(`  ${this.name} cannot read ${formatPartition(cursor)}: ${error.errorName}`);
     world.counters.count(`reading failed with ${error.errorName}`);
     process.scope.after(300, () => {
       if (this.#isCurrent(cursor)) this.#read(cursor);

@@ -2,10 +2,10 @@
  * A thin client with one Subscribe stream to a broker, which acts as the group member. It acknowledges processed
  * records, releases partitions on request, and resumes on another broker if its stream breaks.
  */
+import { formatPartition } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { MessageStream } from '@barnabas/rpc';
-import { nameOf } from '../truth/ledger.js';
 import type { Worker } from '../truth/ledger.js';
 import { patternOf, topicsOf } from './group-member.js';
 import type { MemberOptions, GroupMember, TopicSubscription } from './group-member.js';
@@ -71,7 +71,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     if (assigned.length === 0) return;
     const last = rng.pick(assigned);
     const correlationId = ++this.#seeks;
-    this.#seeking.set(nameOf(last), correlationId);
+    this.#seeking.set(formatPartition(last), correlationId);
     const position = { ...last, offset: rng.between(0, last.offset), leaderEpoch: undefined };
     this.#send({ $case: 'seek', seek: { correlationId, positions: [position] } });
   }
@@ -197,10 +197,10 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     const { world } = this.parts;
     this.#epoch = memberEpoch;
     // A revoked partition that is assigned again is let go first: reading starts again at the committed offset.
-    for (const position of positions) this.#leaving.get(nameOf(position))?.();
+    for (const position of positions) this.#leaving.get(formatPartition(position))?.();
     world.runCheck(() => world.ledger.assigned(this, positions));
     for (const position of positions) {
-      const name = nameOf(position);
+      const name = formatPartition(position);
       this.#positions.set(name, position);
       this.#assignmentCounts.set(name, (this.#assignmentCounts.get(name) ?? 0) + 1);
       // The node's start offset, which it fetched. Like any response, it was accurate at that time.
@@ -210,7 +210,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
 
   #onRevoked({ partitions, graceMs }: v1.SubscribeRevoked): void {
     const { ledger } = this.parts.world;
-    const names = partitions.map(nameOf);
+    const names = partitions.map(formatPartition);
     const stream = this.#stream;
     let isRemoved = false;
     const releaseLocally = (): void => {
@@ -230,7 +230,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
 
   /** Records buffered for a busy application are discarded if the partition was revoked and reassigned meanwhile. */
   #onReceived(records: v1.SubscribeRecords): void {
-    const name = nameOf(records);
+    const name = formatPartition(records);
     const assignment = this.#assignmentCounts.get(name);
     this.#whenFree(() => {
       if (this.#assignmentCounts.get(name) === assignment) this.#process(records);
@@ -239,7 +239,7 @@ export class SubscribeStreamMember implements GroupMember, Worker {
 
   #process({ topic, partition, records, position }: v1.SubscribeRecords): void {
     const { world } = this.parts;
-    const name = nameOf({ topic, partition });
+    const name = formatPartition({ topic, partition });
     if (this.#seeking.has(name) || !this.#positions.has(name) || position === undefined) return;
     for (const { offset, value } of records) {
       world.runCheck(() => world.ledger.received(this, name, offset, value ?? null));
@@ -253,10 +253,10 @@ export class SubscribeStreamMember implements GroupMember, Worker {
     // Correlation id 0 means that the node itself had to reposition. A seek that was in flight when the membership was
     // lost also counts.
     const isLast = (name: string): boolean => (this.#seeking.get(name) ?? correlationId) === correlationId;
-    const moved = positions.filter((position) => correlationId === 0 || isLast(nameOf(position)));
+    const moved = positions.filter((position) => correlationId === 0 || isLast(formatPartition(position)));
     for (const [name, requested] of this.#seeking) if (requested === correlationId) this.#seeking.delete(name);
     for (const position of moved) {
-      const name = nameOf(position);
+      const name = formatPartition(position);
       if (!this.#positions.has(name)) continue;
       this.#positions.set(name, position);
       this.parts.world.ledger.sought(this, name, position.offset);

@@ -12,6 +12,7 @@
  */
 import type { GroupImage } from '@barnabas/broker/parts';
 import { partitionKey } from '@barnabas/broker/parts';
+import { formatPartition } from '@barnabas/common';
 import { Violation } from '../../kernel/violation.js';
 import type { GroundTruth } from '../../cluster/truth/ground-truth.js';
 import { tagIn } from '../../cluster/truth/replica-log.js';
@@ -71,7 +72,7 @@ export class Ledger {
   assigned(worker: Worker, places: readonly PartitionId[]): void {
     const work = this.#assignmentsOf(worker);
     for (const topicPartition of places) {
-      const name = nameOf(topicPartition);
+      const name = formatPartition(topicPartition);
       if (work.has(name) && worker.isProcessing(name)) {
         throw new Violation('assigned-twice', 'a member was assigned a partition that it already has', {
           ...describe(worker),
@@ -142,7 +143,7 @@ export class Ledger {
         : 'a record was skipped or delivered twice';
     throw new Violation(check, description, {
       ...describe(worker),
-      partition: nameOf(place),
+      partition: formatPartition(place),
       offset,
       next,
       starts: [...(starts ?? [])].join(),
@@ -162,7 +163,7 @@ export class Ledger {
   }
 
   #checkSoleOwner(worker: Worker, place: PartitionId): void {
-    const name = nameOf(place);
+    const name = formatPartition(place);
     for (const [other, work] of this.#work) {
       const theirs = work.get(name);
       if (
@@ -193,10 +194,6 @@ export class Ledger {
     this.#work.set(worker, existing);
     return existing;
   }
-}
-
-export function nameOf({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
-  return `${topic}-${partition}`;
 }
 
 function describe({ name, groupId, memberId, incarnation }: Worker) {

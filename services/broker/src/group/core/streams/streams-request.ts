@@ -2,10 +2,10 @@
  * The streams heartbeat request and response, and the validation that does not depend on group state. Errors:
  * INVALID_GROUP_ID, INVALID_REQUEST, INVALID_TOPIC_EXCEPTION.
  */
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, checkPartitionCount } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import { JOINING_EPOCH, STATIC_LEAVING_EPOCH } from '../group-image.js';
-import { checkGroupId, checkId, checkPartitionCount, checkTopicNames } from '../limits.js';
+import { checkGroupId, checkId, checkTopicNames } from '../limits.js';
 import type { GroupSettings } from '../settings.js';
 import { readBy } from './topology.js';
 
