@@ -80,7 +80,7 @@ export const TENANTS_METADATA_VERSION = 6;
 export const ACCESS_METADATA_VERSION = 7;
 /** The level at which the log may hold the controller's own state. */
 export const CONTROLLER_STATE_METADATA_VERSION = 8;
-/** The level at which histories and the voters' disks have identities, and unclean elections compare logs. */
+/** The level at which histories and the voters' disks have identities, and transaction markers are compacted. */
 export const IDENTITY_METADATA_VERSION = 9;
 /** The level at which brokers store the progress of their scrubbers, and of the repair of a database. */
 export const SCRUB_METADATA_VERSION = 10;
