@@ -1,9 +1,9 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-
 /**
  * Paces a load at a steady rate, in small bursts, until stopped. A load that falls behind does not catch up in one
  * burst.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
+
 const TICK_MS = 20;
 /** The maximum backlog that is made up for after the process was busy. */
 const MAX_BURST_MS = 200;

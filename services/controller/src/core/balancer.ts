@@ -1,0 +1,2 @@
+/** The earlier import path of the balancer. */
+export * from '@barnabas/metadata/placement';
