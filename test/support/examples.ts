@@ -126,7 +126,9 @@ const TOOLCHAINS: Readonly<Record<Language, Toolchain>> = {
   ruby: {
     tools: ['grpc-ruby'],
     build: async (folder) => {
-      const files = ['error', 'record', 'log_service', 'group_service'].map((name) => `barnabas/v1/${name}.proto`);
+      const files = ['error', 'record', 'streams_group', 'log_service', 'group_service'].map(
+        (name) => `barnabas/v1/${name}.proto`,
+      );
       const args = [`-I${proto}`, '--ruby_out=.', '--grpc_out=.', ...files];
       await run('grpc_tools_ruby_protoc', args, { cwd: folder });
     },

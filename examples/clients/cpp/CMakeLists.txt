@@ -7,7 +7,7 @@ set(PROTO "${CMAKE_CURRENT_SOURCE_DIR}/../../../proto" CACHE PATH "The clone's f
 find_package(Protobuf REQUIRED)
 find_package(gRPC CONFIG REQUIRED)
 
-foreach(name error record log_service group_service)
+foreach(name error record streams_group log_service group_service)
   list(APPEND files barnabas/v1/${name}.proto)
   list(APPEND sources barnabas/v1/${name}.pb.cc barnabas/v1/${name}.grpc.pb.cc)
 endforeach()
