@@ -52,7 +52,7 @@ describe('sleep', () => {
     const { signal } = new AbortController();
     const sleeping = [sleep(time, 10), sleep(time, 10, signal)];
     time.advance(9);
-    expect(await Promise.race([...sleeping, 'pending'])).toBe('pending');
+    expect(await Promise.race([...sleeping, Promise.resolve('pending')])).toBe('pending');
     time.advance(1);
     await Promise.all(sleeping);
     expect(getEventListeners(signal, 'abort')).toHaveLength(0);

@@ -21,7 +21,10 @@ export interface SharedTopicParts {
     waitFor(condition: (image: { readonly offset: number }) => boolean, timeoutMs: number): Promise<boolean>;
   };
   readonly controller: {
-    createInternalTopic(request: CreateInternalTopicRequest, options?: { readonly timeoutMs?: number }): Promise<CreateInternalTopicResponse>;
+    createInternalTopic(
+      request: CreateInternalTopicRequest,
+      options?: { readonly timeoutMs?: number },
+    ): Promise<CreateInternalTopicResponse>;
   };
 }
 
