@@ -5,6 +5,7 @@
  * An operation must not wait for another one, which might be queued after it.
  * Protocol: docs/protocols/hung-disks.md.
  */
+import type { EventEmitter } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { DiskMonitor } from '../disk-monitor.js';
@@ -181,11 +182,24 @@ function queued<Name extends keyof typeof fs.promises>(
   return call as (typeof fs.promises)[Name];
 }
 
+const openQueued = queued('open');
+const openFiles = new Set<fs.promises.FileHandle>();
+
+/**
+ * Keeps the file reachable until it is closed. A failed disk's files may never be closed, and Node.js 25 and later end
+ * the process when they collect an open file.
+ */
+export const open: typeof fs.promises.open = async (...args) => {
+  const file = await openQueued(...args);
+  openFiles.add(file);
+  (file as fs.promises.FileHandle & EventEmitter).once('close', () => openFiles.delete(file));
+  return file;
+};
+
 export const copyFile = queued('copyFile', 'long');
 export const link = queued('link');
 export const mkdir = queued('mkdir');
 export const mkdtemp = queued('mkdtemp');
-export const open = queued('open');
 export const readdir = queued('readdir');
 export const readFile = queued('readFile', 'long');
 export const rename = queued('rename');

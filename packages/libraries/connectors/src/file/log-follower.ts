@@ -359,12 +359,24 @@ export class LogFollower {
       this.#aloneIn = undefined;
       return undefined;
     }
+    try {
+      return await this.#adopt(handle, next, files);
+    } finally {
+      if (this.#open?.handle !== handle) await handle.close();
+    }
+  }
+
+  /** Makes an opened file the current one, unless it is no longer the planned file. */
+  async #adopt(
+    handle: FileHandle,
+    next: Plan['steps'][number],
+    files: OpenFile['chosenAmong'],
+  ): Promise<OpenFile | undefined> {
     const stat = await handle.stat({ bigint: true });
     const { path: place, file, isLive, isMatch } = next.generation;
     const opened = isPacked(place) ? await fs.stat(place, { bigint: true }).catch(ignoreMissing) : stat;
     if (opened === undefined || fileOf(opened) !== file) {
       // Rotated since the plan was made: log.2 is now what log.1 was, and the planned file is log.3.
-      await handle.close();
       this.#planned = NOTHING;
       this.#aloneIn = undefined;
       return undefined;

@@ -303,8 +303,11 @@ export class StoredLogManager {
     await this.files.whenIdle();
     const logs = this.logs();
     const results = await Promise.allSettled(logs.map((log) => log.close()));
-    await this.checkpoints.writeOffsets(logs);
-    await this.files.journal.close();
+    try {
+      await this.checkpoints.writeOffsets(logs);
+    } finally {
+      await this.files.journal.close();
+    }
     const failed = results.find((result) => result.status === 'rejected');
     if (failed === undefined) await this.states.finish();
     for (const log of logs) this.#forget(log);
