@@ -28,4 +28,13 @@ fi
 if [ "$name" = barnabas-gateway ]; then
   export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-524288}" MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_:-16777216}"
 fi
-exec node "${PROGRAM:-$program}" "$@"
+set -- "${PROGRAM:-$program}" "$@"
+# Node.js 26 keeps the heap of an ended worker thread resident, up to 400 MiB, so a node would stay too close to its limit
+# to accept large requests. This flag works only on the command line, and older releases reject it.
+release_heaps=--no-memory-pool-share-memory-on-teardown
+if [ "$command" = start ]; then
+  case "$(node $release_heaps --version 2>/dev/null)" in
+    v*) set -- $release_heaps "$@" ;;
+  esac
+fi
+exec node "$@"

@@ -1,5 +1,5 @@
-/** A controller, a broker and a gateway, each in a cgroup with the chart's memory limit and the image's heap limit. */
-import { readFileSync } from 'node:fs';
+/** A controller, a broker and a gateway, each in a cgroup with the chart's memory limit and the image's entry point. */
+import { copyFileSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { parse } from 'yaml';
 import { NodeProcess, repository } from '../../support/node-process.js';
@@ -8,6 +8,8 @@ import { Cgroups } from './cgroup.js';
 import type { MemoryCgroup } from './cgroup.js';
 
 export const MiB = 1024 * 1024;
+/** Turns `node PROGRAM ARGS` into a call of the entry point in $0, with the same Node.js. */
+const THROUGH_ENTRY_POINT = 'export PATH="${1%/*}:$PATH" PROGRAM="$2" && shift 2 && exec sh "$0" "$@"';
 type Role = 'controller' | 'broker' | 'gateway';
 
 export interface LimitedNode {
@@ -44,6 +46,8 @@ export class LimitedCluster {
     const limitBytes = chartLimitOf(role);
     const cgroup = this.#cgroups.create(role, limitBytes);
     const dataDir = path.join(this.directory, role);
+    const entryPoint = path.join(this.directory, `barnabas-${role}`);
+    copyFileSync(path.join(repository, 'k8s/barnabas.sh'), entryPoint);
     const node = new NodeProcess({
       args: [
         'start',
@@ -57,11 +61,10 @@ export class LimitedCluster {
         '0',
         ...args,
       ],
-      launcher: cgroup.launcher,
+      launcher: [...cgroup.launcher, 'sh', '-c', THROUGH_ENTRY_POINT, entryPoint],
       logFile: `${dataDir}.log`,
-      // As k8s/barnabas.sh sets it.
+      // The entry point finds the limit only inside a container.
       environment: {
-        ...(role === 'gateway' && { MALLOC_MMAP_THRESHOLD_: '524288', MALLOC_TRIM_THRESHOLD_: '16777216' }),
         NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --max-old-space-size=${limitBytes / MiB / 2}`,
       },
     });

@@ -47,6 +47,13 @@ test('the heap limit of a node is half of its container memory, unless overridde
   expect(run(['start'], { BARNABAS_BARNABAS_BROKERS_PER_MACHINE: '2' })).toBe('bin.js start||');
 });
 
+test('a node releases the heaps of ended threads, if its Node.js has the flag', () => {
+  write('node', '#!/bin/sh\n[ "$2" = --version ] && echo v26.10.0 || echo "$*"\n');
+  expect(run(['start'])).toBe('--no-memory-pool-share-memory-on-teardown bin.js start');
+  write('node', '#!/bin/sh\n[ "$2" = --version ] && exit 9 || echo "$*"\n');
+  expect(run(['start'])).toBe('bin.js start');
+});
+
 test('a command in a pod of the Helm chart connects to its own cluster by default', () => {
   expect(run(['topics', 'list'])).toBe('bin.js topics list||/of/the/pod');
   expect(run(['topics', 'list'], { BARNABAS_BOOTSTRAP: 'a:1' })).toBe('bin.js topics list||');
