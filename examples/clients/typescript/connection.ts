@@ -1,9 +1,19 @@
 /** Opens connections, with the TLS settings and credentials from the environment (../README.md#tls-and-authentication). */
 import { readFileSync } from 'node:fs';
+import { isIP } from 'node:net';
+import { checkServerIdentity } from 'node:tls';
 import { credentials, Metadata } from '@grpc/grpc-js';
-import type { ChannelCredentials } from '@grpc/grpc-js';
+import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
 
-export function channelCredentials(): ChannelCredentials {
+const hostOf = (address: string): string => address.replace(/^\[|\]?:\d+$/g, '');
+
+/** grpc-js sends the host as the TLS server name, but Node.js 26 rejects an IP address there. */
+export function tlsOptions(address: string): ChannelOptions {
+  if (!process.env.BARNABAS_CA || isIP(hostOf(address)) === 0) return {};
+  return { 'grpc.ssl_target_name_override': 'unnamed.invalid', 'grpc.default_authority': address };
+}
+
+export function channelCredentials(address: string): ChannelCredentials {
   const {
     BARNABAS_CA: ca,
     BARNABAS_CERTIFICATE: certificate,
@@ -12,7 +22,9 @@ export function channelCredentials(): ChannelCredentials {
   } = process.env;
   if (!ca) return credentials.createInsecure();
   const identity = certificate ? readFileSync(certificate) : null; // the file also contains the private key
-  const tls = credentials.createSsl(readFileSync(ca), identity, identity);
+  const tls = credentials.createSsl(readFileSync(ca), identity, identity, {
+    checkServerIdentity: (_, server) => checkServerIdentity(hostOf(address), server),
+  });
   if (!login && !token) return tls;
   const headers = new Metadata();
   headers.set('authorization', token ? `Bearer ${token}` : `Basic ${Buffer.from(login ?? '').toString('base64')}`);

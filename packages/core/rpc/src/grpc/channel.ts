@@ -13,7 +13,7 @@ import type { ClientLimits } from '../limits.js';
 import type { OutgoingCall } from '../outgoing-call.js';
 import type { StreamEnd } from '../stream-base.js';
 import { fromWireStatus } from '../wire-status.js';
-import { RenewableChannelCredentials } from '../tls/credentials.js';
+import { fixedChannelCredentials, renewableChannelCredentials } from '../tls/credentials.js';
 import type { ChannelTls } from '../tls/credentials.js';
 import { GrpcClientStream } from './client-stream.js';
 import { hasHeartbeats, HEARTBEAT_HEADER } from './heartbeats.js';
@@ -196,8 +196,7 @@ function deadlineOf(call: OutgoingCall): { deadline?: number } {
 
 function channelCredentials(tls: ClientTls | ChannelTls | undefined): ChannelCredentials {
   if (tls === undefined) return credentials.createInsecure();
-  if ('certificates' in tls) return new RenewableChannelCredentials(tls);
-  return credentials.createSsl(tls.ca ?? null, tls.key ?? null, tls.cert ?? null);
+  return 'certificates' in tls ? renewableChannelCredentials(tls) : fixedChannelCredentials(tls);
 }
 
 function channelOptions(limits: ClientLimits, tls: ClientTls | ChannelTls | undefined, dialer: Dialer): ClientOptions {

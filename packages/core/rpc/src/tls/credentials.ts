@@ -4,6 +4,7 @@
  *
  * This relies on grpc-js internals: the abstract methods of its credentials classes, which begin with an underscore.
  */
+import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import type { Socket } from 'node:net';
 import { checkServerIdentity, connect, createSecureContext } from 'node:tls';
@@ -59,11 +60,13 @@ export class RenewableServerCredentials extends ServerCredentials {
   }
 }
 
-export class RenewableChannelCredentials extends ChannelCredentials {
-  #context: SecureContext | undefined;
-  #material: TlsMaterial | undefined;
+type NameCheck = Pick<ChannelTls, 'serverName' | 'checkHostName'>;
 
-  constructor(private readonly tls: ChannelTls) {
+class TlsChannelCredentials extends ChannelCredentials {
+  constructor(
+    private readonly tls: NameCheck,
+    private readonly secureContext: () => SecureContext,
+  ) {
     super();
   }
 
@@ -95,7 +98,7 @@ export class RenewableChannelCredentials extends ChannelCredentials {
     return new Promise((resolve, reject) => {
       const tlsSocket = connect({
         socket,
-        secureContext: this.#secureContext(),
+        secureContext: this.secureContext(),
         // SNI lets the server choose its certificate. It must be a host name, not an IP address (RFC 6066).
         ...(isIP(serverName) === 0 ? { servername: serverName } : {}),
         checkServerIdentity: (_host, certificate) =>
@@ -114,16 +117,24 @@ export class RenewableChannelCredentials extends ChannelCredentials {
       });
     });
   }
+}
 
-  /** Cached until the next renewal, because creating a context reads all the system's CAs. */
-  #secureContext(): SecureContext {
-    const { current } = this.tls.certificates;
-    if (this.#context === undefined || this.#material !== current) {
-      this.#context = createSecureContext(contextOptions(this.tls));
-      this.#material = current;
-    }
-    return this.#context;
-  }
+export function renewableChannelCredentials(tls: ChannelTls): ChannelCredentials {
+  // Cached until the next renewal, because creating a context reads all the system's CAs.
+  let cached: { readonly material: TlsMaterial; readonly context: SecureContext } | undefined;
+  return new TlsChannelCredentials(tls, () => {
+    const material = tls.certificates.current;
+    if (cached?.material !== material) cached = { material, context: createSecureContext(contextOptions(tls)) };
+    return cached.context;
+  });
+}
+
+/** Replaces createSsl of grpc-js, which cannot connect to an IP address on Node.js 26. Honors the same variables. */
+export function fixedChannelCredentials({ ca, cert, key, serverName }: TlsMaterial & NameCheck): ChannelCredentials {
+  if (Boolean(cert) !== Boolean(key)) throw new Error('A TLS client certificate requires both cert and key');
+  const { GRPC_DEFAULT_SSL_ROOTS_FILE_PATH: roots, GRPC_SSL_CIPHER_SUITES: ciphers } = process.env;
+  const context = createSecureContext({ ca: ca ?? (roots ? readFileSync(roots) : undefined), cert, key, ciphers });
+  return new TlsChannelCredentials({ serverName }, () => context);
 }
 
 function hostOf(path: string): string {

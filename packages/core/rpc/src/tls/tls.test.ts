@@ -10,6 +10,7 @@ import { makeAuthority, makeCertificate } from '@barnabas/auth';
 import type { ListenerIdentity } from '../admission.js';
 import type { Caller } from '../caller.js';
 import { createConnector } from '../channel-connector.js';
+import type { ClientTls } from '../grpc/channel.js';
 import { serve } from '../grpc/server.js';
 import { service } from '../role.js';
 import { StreamRecorder, record, TestDefinition, text } from '../test-kit/index.js';
@@ -60,7 +61,7 @@ async function listen(tls: ListenerTls, identity?: ListenerIdentity): Promise<vo
   });
 }
 
-function client(tls: ChannelTls | undefined, host = '127.0.0.1'): TestClient {
+function client(tls: ChannelTls | ClientTls | undefined, host = '127.0.0.1'): TestClient {
   connector?.close();
   connector = createConnector(tls === undefined ? {} : { tls });
   return connector.channel(`${host}:${server?.port}`).client(TestDefinition);
@@ -89,6 +90,14 @@ test('a TLS client connects to a server with a certificate from a trusted CA, by
   expect(text(await client({ certificates }).unary(record('by address')))).toBe('by address');
   expect(text(await client({ certificates }, 'localhost').unary(record('by name')))).toBe('by name');
   expect(callers[0]).toMatchObject({ principal: 'User:ANONYMOUS', address: '127.0.0.1' });
+});
+
+test('a client with fixed certificates connects to an IP address, and verifies it', async () => {
+  await listen({ certificates: store(sourcesOf(serverKey)) });
+  const ca = Buffer.from(authority.certificate);
+  expect(text(await client({ ca }).unary(record('by address')))).toBe('by address');
+  const wrongAddress = client({ ca, serverName: '127.0.0.2' }).unary(record(''));
+  expect((await expectRejected(wrongAddress)).message).toContain("127.0.0.2 is not in the cert's list");
 });
 
 test('a TLS client fails to connect with an untrusted CA or a wrong host name, and so does a plaintext client', async () => {

@@ -33,7 +33,6 @@ export async function connect(settings: Settings, onFailure: (error: Error) => v
     noDelay: true,
     timeout: 30_000,
     clientProperties,
-    servername: url.hostname,
   });
   keepHeaders(connection);
   connection.on('error', onFailure);
