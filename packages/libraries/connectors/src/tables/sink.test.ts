@@ -173,3 +173,35 @@ test('the table sink distinguishes record errors from database errors by error c
     isMysqlDataError({ errno: -104 }),
   ]).toEqual([...[false, false, false, false]]);
 });
+
+test.each(['1', '10'])('the table sink creates a table from a row, not from a delete (batch.size=%s)', async (size) => {
+  const [written, created]: [string[], string[]] = [[], []];
+  const database = fakeDatabase(written);
+  const task = new TableSinkTask(sinkKeys, () =>
+    Promise.resolve({
+      ...database,
+      define: (text) => Promise.resolve(void created.push(text)),
+      columnsOf: (table) =>
+        table === '"t"' && created.length === 0 ? Promise.resolve(undefined) : database.columnsOf(table),
+    }),
+  );
+  await task.start(
+    { name: 'c', 'pk.mode': 'record_key', 'delete.enabled': 'true', 'auto.create': 'true', 'batch.size': size },
+    { signal: new AbortController().signal, report: (_, error) => Promise.reject(error), seek() {}, log() {} },
+  );
+  const original = { topic: 't', partition: 0 };
+  await task.put(
+    [null, { v: 'a' }].map((value, id) => ({
+      ...original,
+      original,
+      offset: BigInt(id),
+      timestampMs: 0,
+      key: { id },
+      value,
+      headers: [],
+    })),
+  );
+  expect(created).toEqual([expect.stringContaining('"v"')]);
+  expect(written).toHaveLength(1);
+  expect(await task.flush()).toEqual([{ ...original, offset: 2n }]);
+});

@@ -381,9 +381,8 @@ export class TableSinkTask implements SinkTask {
     const steps: Step[] = [];
     for (const [table, changes] of byTable) {
       for (const group of groups(isKeyed ? lastOfEach(changes) : changes)) {
-        const [first] = group;
-        if (first !== undefined)
-          steps.push({ table, changes: group, columns: await this.#ensure(database, table, first) });
+        const columns = group[0] && (await this.#ensure(database, table, group[0]));
+        if (columns !== undefined) steps.push({ table, changes: group, columns });
       }
     }
     return steps;
@@ -429,8 +428,11 @@ export class TableSinkTask implements SinkTask {
     }
   }
 
-  /** Returns the table's columns, after creating the table or adding columns if that is allowed. */
-  async #ensure(database: SinkDatabase, table: string, change: RowChange): Promise<readonly TableColumn[]> {
+  /**
+   * Returns the table's columns, after creating the table or adding columns if that is allowed. Returns undefined for
+   * a delete from a table that is yet to be created: it has nothing to delete, and describes only the key columns.
+   */
+  async #ensure(database: SinkDatabase, table: string, change: RowChange): Promise<readonly TableColumn[] | undefined> {
     const { dialect } = database;
     const fields = [...(change.row ?? change.keyValues)];
     const known = this.#columns.get(table);
@@ -443,6 +445,7 @@ export class TableSinkTask implements SinkTask {
     if (columns === undefined) {
       if (!this.#settings.boolean('auto.create'))
         throw new DataError(`Table ${table} does not exist. Create it, or set auto.create=true.`);
+      if (change.row === undefined) return undefined;
       await database.define(createTable(dialect, table, desiredColumns, change.key));
       columns = (await database.columnsOf(table)) ?? [];
     }
