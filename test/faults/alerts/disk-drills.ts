@@ -16,6 +16,7 @@ import {
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { repository } from '../../support/node-process.js';
+import { until } from '../../support/until.js';
 import { expectText } from './cluster-drills.js';
 import type { Drill } from './drill.js';
 import type { DrillCluster } from './drill-cluster.js';
@@ -82,10 +83,15 @@ export const diskDrills: readonly Drill[] = [
       // After a clean stop, a log is opened when it is first used.
       drillCluster.write('sole');
     },
-    remedy: async (drillCluster) => {
+    remedy: async (drillCluster, runbook) => {
+      const unavailable = () => runbook.run('barnabas topics describe --unavailable');
+      await until(async () => (await unavailable()).includes('lost'), { timeoutMs: 60_000, intervalMs: 500 });
       await drillCluster.stop('b2');
       moveSoleLog(drillCluster.directory, path.join(drillCluster.dataDir('b2'), 'broker'));
       await drillCluster.start('b2');
+      await runbook.run('barnabas leader-election --type unclean --topic clicks --partition 0', { clicks: 'sole' });
+      // The alert also ends while the broker is down, so it does not prove the repair.
+      expectText(await drillCluster.run('barnabas consume sole --from-beginning --max-messages 1'), 'only copy');
     },
   },
   {
@@ -109,7 +115,8 @@ export const diskDrills: readonly Drill[] = [
     alerts: ['BarnabasDiskSlow'],
     fault: `each sync of a broker takes ${SYNC_DELAY_MS} ms`,
     inject: (drillCluster) => {
-      const calls = 'fsync,fdatasync';
+      // The journal and the value files are opened with O_DSYNC, so their writes are syncs too.
+      const calls = 'fsync,fdatasync,pwrite64,pwritev';
       tracer = spawn(
         'strace',
         [

@@ -9,7 +9,7 @@ import type { TopicPartition } from './types.js';
 /** Without the topic and partition, the command would accept the losses of all partitions. */
 function remedyFor({ topic, partition }: TopicPartition): string {
   const accept = `barnabas leader-election --type unclean --topic ${topic} --partition ${partition}`;
-  return `This replica is offline. It is copied again from an in-sync replica. If there is none, restore its directory, or accept the loss ("${accept}").`;
+  return `This replica is offline. It is copied again from an in-sync replica. If there is none, restore its directory if you have a copy, then accept any remaining loss ("${accept}").`;
 }
 
 /** Describes the validation failure of a stored batch. */

@@ -52,7 +52,7 @@ export function leadershipUnconfirmed(name: PartitionName, offset: number): Barn
 export function lostReason({ topic, partition }: PartitionName, { fromOffset, toOffset }: LostOffsets): string {
   const end = toOffset === undefined ? 'onward' : `to ${toOffset}`;
   const subject = fromOffset === undefined ? 'records' : `records from offset ${fromOffset} ${end}`;
-  return `${subject} are lost on the only replica that had them; restore its directory, or accept the loss ("barnabas leader-election --type unclean --topic ${topic} --partition ${partition}")`;
+  return `${subject} are lost on the only replica that had them; restore its directory if you have a copy, then accept any remaining loss ("barnabas leader-election --type unclean --topic ${topic} --partition ${partition}")`;
 }
 
 /** The error with which a stale leader steps down after a restart. */

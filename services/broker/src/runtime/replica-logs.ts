@@ -237,7 +237,7 @@ export class ReplicaLogs {
           : 'check its disk, and restart the broker once the disk is healthy; other partitions are unaffected',
       ...(log.kind === 'offline' && log.lost !== undefined
         ? {
-            unlessReplaced: `restore the directory from a backup, or accept the loss with "barnabas leader-election --type unclean --topic ${partition.topic} --partition ${partition.partition}"`,
+            unlessReplaced: `restore the directory if you have a copy, then accept any remaining loss with "barnabas leader-election --type unclean --topic ${partition.topic} --partition ${partition.partition}"`,
           }
         : {}),
       topic: partition.topic,
