@@ -160,6 +160,8 @@ class RandomizedRun {
 
   /** A requested commit may also cover the records of a running loop body. */
   async #commit(service: Service): Promise<void> {
+    // A body that was told to fail holds its record until it has thrown, which the checker could not tell from a bug.
+    if (LOOPS.includes(this.style)) await service.failuresThrown();
     this.#note('outside-commit', service);
     await service.commit();
     if (LOOPS.includes(this.style)) await this.#check([service]);

@@ -31,6 +31,7 @@ export async function inStyles(styles: readonly Style[], step: (style: Style) =>
 export class Service {
   isClosing = false;
   readonly #finished = new Set<number>();
+  #failureCount = 0;
 
   static async start({ driver }: Lane, options: ServiceOptions): Promise<Service> {
     const run = driver.start({ op: 'service', autoCommit: true, limit: 3, maxWaitMs: 20, ...options });
@@ -60,7 +61,13 @@ export class Service {
 
   finish({ id }: Delivery, outcome: Outcome = 'return'): void {
     this.#finished.add(id);
+    if (outcome === 'fail') this.#failureCount++;
     this.driver.start({ op: 'finish', target: this.run.id, delivery: id, outcome });
+  }
+
+  /** For loops: waits until every requested failure has ended its loop. */
+  async failuresThrown(): Promise<void> {
+    await waitFor('the failed loop to end', () => this.run.count('interrupted') >= this.#failureCount);
   }
 
   /** Commits from outside the handlers, as a timer would. */

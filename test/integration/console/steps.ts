@@ -58,7 +58,8 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await tile('Recent changes').getByText('created with 6 partitions').waitFor();
     // Brokers compute group lag every 30 s, and the page polls every 10 s.
     await tile('Highest consumer lag').getByText(HTML).waitFor({ timeout: 60_000 });
-    const chart = page.getByRole('img', { name: /^Records\. produced: / });
+    // A chart has no tooltip until its first value arrives.
+    const chart = page.getByRole('img', { name: /^Records\. produced: <?\d/ });
     await chart.press('End');
     await page.locator('.tip:not([hidden])').getByText('UTC').waitFor();
   },
