@@ -151,5 +151,12 @@ export const kafkaGo: Suite = {
         'its metadata request creates the deleted topic again, as in Kafka, but the response already has the partitions',
       message: /partitions to be empty/,
     },
+    {
+      tests: ['TestReaderConsumerGroup/consumer_group_rebalance'],
+      reason:
+        'two readers each expect 12 of the 24 records in three partitions, which requires a late rebalance and duplicates',
+      // The reader with one partition must still receive its 8 records.
+      message: /with 3 partitions\n(.*expect to read from reader [12]\n){7,8}\s*--- FAIL/,
+    },
   ],
 };
