@@ -80,8 +80,7 @@ export class FilesScenario implements Scenario {
     });
     fs.appendFileSync(log, records.map((record) => `${record}\n`).join(''));
     this.#written.push(...records);
-    // The source does not read files that were rotated before its first scan.
-    if (random.below(100) === 0 && this.#archive.files('logs').length > 0) this.#rotate(log, random.below(2) === 0);
+    if (random.below(100) === 0) this.#rotate(log, random.below(2) === 0);
     return Promise.resolve();
   }
 

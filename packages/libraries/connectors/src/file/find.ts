@@ -37,6 +37,19 @@ async function below(folder: string, parts: readonly string[]): Promise<string[]
   return results.flat();
 }
 
+/** Whether `findFiles` would find a file at this absolute path. Performs no I/O. */
+export function pathMatches(file: string, pattern: string): boolean {
+  const matches = (names: readonly string[], parts: readonly string[]): boolean => {
+    const [name, ...deeper] = names;
+    const [part, ...rest] = parts;
+    if (part === undefined) return deeper.length === 0;
+    if (name === undefined) return false;
+    if (part === '**') return matches(names, rest) || matches(deeper, parts);
+    return nameMatches(name, part) && matches(deeper, rest);
+  };
+  return matches(file.split(path.sep), path.resolve(pattern).split(path.sep));
+}
+
 /** Returns a function that tests names against the pattern. */
 export function nameMatcher(pattern: string): (name: string) => boolean {
   const expression = pattern

@@ -3,6 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import type { SourceTaskContext } from '@barnabas/connect';
+import { findFiles, pathMatches } from './find';
 import { logsOf, planReading } from './rotated-files';
 import { fileSource, fileStreamSource, isShareOf, liveFiles } from './source';
 
@@ -193,6 +194,43 @@ test('the file source reads a file that is renamed between being listed and bein
   fs.renameSync(pathOf('a.log'), pathOf('a.log.1'));
   fs.writeFileSync(pathOf('a.log'), 'new\n');
   expect(await task.take(4)).toEqual(['generation 2', 'generation 1', 'generation 0', 'new']);
+});
+
+test.each([
+  ['', '', ['first', 'second', 'third']],
+  ['**/a.log*', '', ['first', 'second', 'third']],
+  ['', '*.2', ['second', 'third']],
+])(
+  'a rotation between the first scan and the first read loses no file (files=%j, exclude=%j)',
+  async (files, exclude, lines) => {
+    for (const [age, name, line] of [
+      [2, 'a.log.1', 'first'],
+      [1, 'a.log', 'second'],
+    ] as const) {
+      fs.writeFileSync(pathOf(name), `${line}\n`);
+      fs.utimesSync(pathOf(name), 100 - age, 100 - age);
+    }
+    const task = await new Runtime().run({ files: pathOf(files), 'files.exclude': exclude });
+    fs.renameSync(pathOf('a.log.1'), pathOf('a.log.2'));
+    fs.renameSync(pathOf('a.log'), pathOf('a.log.1'));
+    fs.writeFileSync(pathOf('a.log'), 'third\n');
+    expect(await task.take(1)).toEqual(lines.slice(0, 1));
+    expect(await task.take(lines.length - 1)).toEqual(lines.slice(1));
+  },
+);
+
+test('a pattern matches exactly the paths that a search finds', async () => {
+  const files = ['.a', 'a.log', 'a.log.1', 'x/.y/c.log', 'x/b.log', 'x/y/c.log'].map(pathOf);
+  for (const file of files) {
+    fs.mkdirSync(path.dirname(file), { recursive: true });
+    fs.writeFileSync(file, '');
+  }
+  for (const pattern of ['', '*', '**', '.*', 'x', 'x/*', '?/y', '**/*.log', '**/y', 'a.log', 'a.log/**'].map(pathOf)) {
+    expect([pattern, files.filter((file) => pathMatches(file, pattern))]).toEqual([
+      pattern,
+      await findFiles([pattern]),
+    ]);
+  }
 });
 
 test('after a copytruncate rotation, the file source reads the remaining lines from the copy', async () => {

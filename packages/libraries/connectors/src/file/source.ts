@@ -20,7 +20,7 @@ import type {
 import { parseJsonExactly } from '@barnabas/protocol';
 import { Settings, TASK_KEYS, atLeast, notEmpty, oneOf, regularExpression, shares } from '../shared/settings.js';
 import { dataFormatOf, dataKeys } from './data-keys.js';
-import { ignoreMissing, findFiles, nameMatcher } from './find.js';
+import { ignoreMissing, findFiles, nameMatcher, pathMatches } from './find.js';
 import { Folders } from './folders.js';
 import { logsOf } from './rotated-files.js';
 import type { FileOffset } from './rotated-files.js';
@@ -183,6 +183,7 @@ class FileSourceTask implements SourceTask {
   #nextScanMs = 0;
   /** The paths and patterns that match no file. */
   #missing: readonly string[] = [];
+  #excluded: readonly ((name: string) => boolean)[] | undefined;
   #status: string | undefined;
 
   constructor(private readonly isKafkas: boolean) {}
@@ -275,14 +276,24 @@ class FileSourceTask implements SourceTask {
     const offsets = new Map(requested.map((file, index) => [file, found[index] as FileOffset | undefined]));
     // A file that was followed before its live log appeared remains a separate log.
     const isOwnFile = (file: string): boolean => live.has(file) || offsets.get(file) !== undefined;
-    const older = new Set(unknown.filter((file) => !isOwnFile(file)));
     for (const file of requested.filter(isOwnFile)) {
       context.log(`Following ${file}`);
       this.#followed.add(file);
       const folder = path.dirname(file);
-      const isOlder = (name: string): boolean => older.has(path.join(folder, name));
+      const isOlder = (name: string): boolean => this.#isWanted(path.join(folder, name));
       this.#scheduler?.add(new LogFollower(file, options, isOlder, offsets.get(file)));
     }
+  }
+
+  /** Whether a rotated file is to be read. The scan's result cannot tell, because a later rotation changes the names. */
+  #isWanted(file: string): boolean {
+    if (this.isKafkas || this.#followed.has(file) || !this.#isIncluded(file)) return false;
+    return this.#settings.list('files').some((pattern) => pathMatches(file, pattern));
+  }
+
+  #isIncluded(file: string): boolean {
+    this.#excluded ??= this.#settings.list('files.exclude').map(nameMatcher);
+    return !this.#excluded.some((matches) => matches(path.basename(file)));
   }
 
   async #findOne(context: SourceTaskContext): Promise<string[]> {
@@ -292,8 +303,7 @@ class FileSourceTask implements SourceTask {
   }
 
   async #find(context: SourceTaskContext): Promise<string[]> {
-    const excluded = this.#settings.list('files.exclude').map(nameMatcher);
-    const isIncluded = (file: string) => !excluded.some((matches) => matches(path.basename(file)));
+    const isIncluded = (file: string): boolean => this.#isIncluded(file);
     const [task, tasks] = [this.#settings.config[TASK_KEYS.task], this.#settings.config[TASK_KEYS.of]];
     const patterns = this.#settings.list('files');
     const files = await Promise.all(patterns.map(async (pattern) => (await findFiles([pattern])).filter(isIncluded)));
