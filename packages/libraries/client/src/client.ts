@@ -156,7 +156,7 @@ export class BarnabasClient {
    */
   sql<Row = Record<string, unknown>>(text: string, options: SqlOptions = {}): AsyncGenerator<Row, void, undefined> {
     this.#checkOpen();
-    return runSql(this.router, text, options) as AsyncGenerator<Row, void, undefined>;
+    return runSql(this.#pool, text, options) as AsyncGenerator<Row, void, undefined>;
   }
 
   /** Returns an interface for administering the cluster. It need not be closed. */

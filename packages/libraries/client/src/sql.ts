@@ -3,7 +3,7 @@ import { deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import { BarnabasError, parseJson, v1 } from '@barnabas/protocol';
 import type { Channel, MessageStream } from '@barnabas/rpc';
-import type { ClusterRouter } from './cluster/cluster-router.js';
+import type { NodePool } from './cluster/node-pool.js';
 
 /** A column of a query's result. */
 export interface SqlColumn {
@@ -29,15 +29,15 @@ export interface SqlOptions {
 const MAX_BUFFERED_MESSAGES = 20;
 
 export async function* runSql(
-  router: ClusterRouter,
+  pool: NodePool,
   sql: string,
   { fromBeginning = false, onColumns, onMessage, onDeleted }: SqlOptions,
 ): AsyncGenerator<Record<string, unknown>, void, undefined> {
   const request = v1.ExecuteRequest.create({ sql, fromBeginning });
-  /** Nodes that do not serve SQL (brokers and some gateways). Each is tried once. */
+  /** Nodes that do not serve SQL (brokers and some gateways). */
   const unsupportedChannels = new Set<Channel>();
   // Until the first message arrives, fail over to another node if one does not respond.
-  const responses = await router.callAnyNode(async (channel) => {
+  const responses = await pool.call(async (channel) => {
     const opened = new Responses(channel, request);
     try {
       await opened.first();
@@ -46,9 +46,16 @@ export async function* runSql(
       if (!isUnserved(error)) throw error;
       const reason =
         'No known node serves SQL. Set sql.enable=true on a gateway, and use that gateway as the bootstrap address.';
-      if (unsupportedChannels.has(channel)) throw new BarnabasError('UNSUPPORTED_VERSION', reason);
+      const isRepeated = unsupportedChannels.has(channel);
       unsupportedChannels.add(channel);
-      throw new BarnabasError('BROKER_NOT_AVAILABLE', reason);
+      // A bootstrap node that has not refused may be a gateway that is restarting.
+      const silent = pool.bootstrap.filter((address) => !unsupportedChannels.has(pool.channel(address)));
+      if (silent.length === 0)
+        throw new BarnabasError(isRepeated ? 'UNSUPPORTED_VERSION' : 'BROKER_NOT_AVAILABLE', reason);
+      throw new BarnabasError(
+        'BROKER_NOT_AVAILABLE',
+        `No response from ${silent.join(' or ')}, and no other known node serves SQL. Check that the gateway is running.`,
+      );
     }
   });
   try {
