@@ -75,7 +75,7 @@ impl Producer {
         }
         let payload = Some(Payload::Records(take(&mut self.batch)));
         let request = ProduceRequest {
-            request_id: Uuid::new_v4().to_string(),
+            request_id: Some(Uuid::new_v4().to_string()),
             timeout_ms: 8_000,
             entries: vec![ProduceEntry { topic: self.topic.clone(), payload, ..Default::default() }],
             ..Default::default()
@@ -102,8 +102,8 @@ impl Producer {
             Ok(Err(status)) => return Err(status.into()),
             Err(elapsed) => return Ok(Some(elapsed.to_string())),
         };
-        match response.results.into_iter().filter_map(|result| result.error).min_by_key(|error| error.retriable) {
-            Some(error) if !error.retriable => Err(error.message.into()),
+        match response.results.into_iter().filter_map(|result| result.error).min_by_key(|error| error.retriable()) {
+            Some(error) if !error.retriable() => Err(error.message.into()),
             error => Ok(error.map(|error| error.message)),
         }
     }
