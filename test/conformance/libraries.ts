@@ -29,7 +29,7 @@ async function checkPython(): Promise<void> {
   const tool = (what: string, ...args: string[]) => run(what, PYTHON_CLIENT, interpreter, '-m', ...args);
   const names = ['quickstart', 'subscribe', 'worker', 'exactly_once', 'pipeline', 'load', 'bank', 'picking'];
   const programs = names.map((name) => path.join(examples, 'python', `${name}.py`));
-  programs.push(path.join(examples, '..', 'scripts', 'python-imports.py'));
+  programs.push(path.join(repository, 'scripts', 'python-imports.py'));
   tool('ruff check', 'ruff', 'check', '--config', 'pyproject.toml', '.', ...programs);
   tool('ruff format', 'ruff', 'format', '--check', '--config', 'pyproject.toml', '.', ...programs);
   tool('mypy', 'mypy', 'src', 'tests', 'bench', ...programs);
