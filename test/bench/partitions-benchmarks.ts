@@ -108,7 +108,8 @@ async function writeSteadily(producer: Producer, active: number, untilMs: number
   const startMs = performance.now();
   for (let number = 0; performance.now() < untilMs; number++) {
     const dueMs = startMs + (number * 1000) / RECORDS_PER_SECOND;
-    if (dueMs > performance.now()) await sleep(dueMs - performance.now());
+    const waitMs = dueMs - performance.now();
+    if (waitMs > 0) await sleep(waitMs);
     if (!producer.writable) await Promise.race([producer.drained(), sleep(100)]);
     const value = Buffer.alloc(RECORD_BYTES);
     value.writeDoubleBE(dueMs);
