@@ -16,6 +16,7 @@ import path from 'node:path';
 import { Worker } from 'node:worker_threads';
 import type { MemoryBudget } from '../memory/memory-budget.js';
 import type { MemoryHolder } from '../memory/types.js';
+import { trimAllocator } from './allocator.js';
 import type { TaskCall, TaskReply } from './task-thread-main.js';
 import { usableMemory } from './usable-memory.js';
 
@@ -121,8 +122,12 @@ class SharedThread {
 
   /** A message if the process is too close to its limit to grow by `bytes`. */
   #shortage(bytes: number): string | undefined {
-    const [resident, usable] = [process.memoryUsage.rss(), (this.#usableBytes ??= usableMemory())];
-    if (resident + bytes <= usable * MAX_RESIDENT_LEVEL) return undefined;
+    const usable = (this.#usableBytes ??= usableMemory());
+    const allowed = usable * MAX_RESIDENT_LEVEL - bytes;
+    if (process.memoryUsage.rss() <= allowed) return undefined;
+    trimAllocator();
+    const resident = process.memoryUsage.rss();
+    if (resident <= allowed) return undefined;
     const usage = `${Math.round(resident / MiB)} of ${Math.round(usable / MiB)} MiB are in use`;
     return `The node has too little memory for this request (${usage}). Retry it, send less at once, or raise the node's memory limit.`;
   }
