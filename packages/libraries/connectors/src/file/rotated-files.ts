@@ -64,7 +64,10 @@ export function planReading(
   offset: FileOffset | undefined,
   generations: readonly Generation[],
 ): { readonly generation: Generation; readonly position: number }[] {
-  const ordered = [...generations].sort(
+  // gzip gives its output the time of the original, which it may not have deleted.
+  const copyTimes = new Map(generations.map(({ path, modifiedMs }) => [`${path}.gz`, modifiedMs]));
+  const distinct = generations.filter(({ path, modifiedMs }) => copyTimes.get(path) !== modifiedMs);
+  const ordered = distinct.sort(
     (a, b) => Number(a.isLive) - Number(b.isLive) || a.modifiedMs - b.modifiedMs || (a.path < b.path ? 1 : -1),
   );
   const whole = (some: readonly Generation[]) => some.map((generation) => ({ generation, position: 0 }));

@@ -201,7 +201,7 @@ test.each([
   ['**/a.log*', '', ['first', 'second', 'third']],
   ['', '*.2', ['second', 'third']],
 ])(
-  'a rotation between the first scan and the first read loses no file (files=%j, exclude=%j)',
+  'files that are rotated before the first read are selected by their new names (files=%j, exclude=%j)',
   async (files, exclude, lines) => {
     for (const [age, name, line] of [
       [2, 'a.log.1', 'first'],
@@ -218,6 +218,15 @@ test.each([
     expect(await task.take(lines.length - 1)).toEqual(lines.slice(1));
   },
 );
+
+test('a rotated file and its compressed copy are read once', async () => {
+  fs.writeFileSync(pathOf('a.log.1'), 'one\n');
+  fs.writeFileSync(pathOf('a.log.1.gz'), gzipSync('one\n'));
+  for (const name of ['a.log.1', 'a.log.1.gz']) fs.utimesSync(pathOf(name), 100, 100);
+  fs.writeFileSync(pathOf('a.log'), 'two\n');
+  const task = await new Runtime().run({});
+  expect(await task.take(2)).toEqual(['one', 'two']);
+});
 
 test('a pattern matches exactly the paths that a search finds', async () => {
   const files = ['.a', 'a.log', 'a.log.1', 'x/.y/c.log', 'x/b.log', 'x/y/c.log'].map(pathOf);
