@@ -35,12 +35,16 @@ function firstRow(gateway: Outcome) {
   return runUntil(environment, runSql(pool, 'SELECT 1 AS n', {}).next());
 }
 
-test('a statement waits for a restarting gateway, although the brokers refuse SQL meanwhile', async () => {
+test('a statement waits for a restarting gateway, although the brokers reject SQL meanwhile', async () => {
   let attempts = 0;
   expect((await firstRow(() => (++attempts < 5 ? down : undefined))).value).toEqual({ n: 1 });
 });
 
-test('a statement fails once every bootstrap node has refused SQL, even if a broker is down', async () => {
+test('a statement that times out names the silent node and the setting', async () => {
+  await expect(firstRow(() => down)).rejects.toThrow(/No response from gateway:1.*sql.enable=true/);
+});
+
+test('a statement fails once every bootstrap node has rejected SQL, even if a broker is down', async () => {
   await expect(firstRow(() => unserved)).rejects.toMatchObject({
     errorName: 'UNSUPPORTED_VERSION',
     message: expect.stringContaining('sql.enable=true'),

@@ -36,6 +36,7 @@ export async function* runSql(
   const request = v1.ExecuteRequest.create({ sql, fromBeginning });
   /** Nodes that do not serve SQL (brokers and some gateways). */
   const unsupportedChannels = new Set<Channel>();
+  let advice: BarnabasError | undefined;
   // Until the first message arrives, fail over to another node if one does not respond.
   const responses = await pool.call(async (channel) => {
     const opened = new Responses(channel, request);
@@ -43,19 +44,21 @@ export async function* runSql(
       await opened.first();
       return opened;
     } catch (error) {
-      if (!isUnserved(error)) throw error;
+      if (!isUnserved(error))
+        throw error instanceof BarnabasError && error.errorName === 'NETWORK_EXCEPTION' ? (advice ?? error) : error;
       const reason =
         'No known node serves SQL. Set sql.enable=true on a gateway, and use that gateway as the bootstrap address.';
       const isRepeated = unsupportedChannels.has(channel);
       unsupportedChannels.add(channel);
-      // A bootstrap node that has not refused may be a gateway that is restarting.
+      // A bootstrap node that has not rejected it may be a gateway that is restarting.
       const silent = pool.bootstrap.filter((address) => !unsupportedChannels.has(pool.channel(address)));
       if (silent.length === 0)
         throw new BarnabasError(isRepeated ? 'UNSUPPORTED_VERSION' : 'BROKER_NOT_AVAILABLE', reason);
-      throw new BarnabasError(
+      advice = new BarnabasError(
         'BROKER_NOT_AVAILABLE',
-        `No response from ${silent.join(' or ')}, and no other known node serves SQL. Check that the gateway is running.`,
+        `No response from ${silent.join(' or ')}, and no other known node serves SQL. Bootstrap from a running gateway that has sql.enable=true.`,
       );
+      throw advice;
     }
   });
   try {
