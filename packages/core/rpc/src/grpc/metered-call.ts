@@ -42,6 +42,7 @@ const MAX_RESERVED_BYTES = 256 * 1024;
 /** Up to this size, a gateway's connection can open streams when other clients cannot. */
 const MAX_GATEWAY_BYTES = 2 * 1024 * 1024;
 const LARGE_MESSAGE_BYTES = 64 * 1024;
+const NO_BYTES = Buffer.alloc(0);
 const FETCH_METHOD = 'barnabas.v1.LogService/Fetch';
 
 /** One for the process, like the event loop. */
@@ -54,6 +55,11 @@ export class MeteredCall implements Call, RequestSink, Transfer {
   readonly account: MemoryAccount;
   /** A unary handler is running. It may outlive its caller. */
   isHandling = false;
+  /**
+   * Kept here until it has been handled, because grpc-js would keep it for as long as the call. On Node.js 26 that is often
+   * until a full garbage collection: V8 allocates one closure of every Writable in the old generation.
+   */
+  unaryRequest: Buffer = NO_BYTES;
   /** Takes a stream's messages while none is queued in grpc-js. */
   receiver: DirectReceiver | undefined;
   watchIndex: number | undefined;
@@ -143,6 +149,7 @@ export class MeteredCall implements Call, RequestSink, Transfer {
   /** A unary handler has finished. */
   onHandled(): void {
     this.isHandling = false;
+    this.unaryRequest = NO_BYTES;
     if (this.#isClosed) this.#releaseCall();
   }
 
@@ -233,7 +240,10 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     this.#requestBytes += encodedCost(message.length);
     // The call has been cancelled, or its deadline has passed.
     if (this.base.cancelled) this.#reader.stop();
-    else if (this.receiver?.acceptsDirectly !== true) this.#listener?.onReceiveMessage(message);
+    else if (this.route.kind === 'unary') {
+      this.unaryRequest = message;
+      this.#listener?.onReceiveMessage(NO_BYTES);
+    } else if (this.receiver?.acceptsDirectly !== true) this.#listener?.onReceiveMessage(message);
     else if (this.receiver.receiveDirectly(message, () => this.#reader.read())) this.#reader.read();
   }
 

@@ -3,6 +3,9 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import type { Http2Session } from 'node:http2';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { Client, Server, credentials } from '@grpc/grpc-js';
 import type { ServerTls } from './server.js';
 import { createConnector } from '../channel-connector.js';
@@ -41,6 +44,23 @@ describe('a server', () => {
       errorName: 'INVALID_CONFIG',
       message: expect.stringContaining('EADDRINUSE'),
     });
+  });
+
+  test('a finished unary call does not keep its request in memory', async () => {
+    const calls: { context: unknown; bytes: WeakRef<object> }[] = [];
+    const unary: TestHandlers['unary'] = async (request, context) => {
+      calls.push({ context, bytes: new WeakRef((request.value as Buffer).buffer) });
+      return record('done');
+    };
+    server = await serve({ listen, services: [service(TestDefinition, { ...handlers, unary })] });
+    await connector
+      .channel(`127.0.0.1:${server.port}`)
+      .client(TestDefinition)
+      .unary(record(Buffer.alloc(200_000)));
+    await nextTurn();
+    setFlagsFromString('--expose-gc');
+    runInNewContext('gc()');
+    expect(calls.map(({ bytes }) => bytes.deref() === undefined)).toEqual([true]);
   });
 
   test('a gRPC server reports its own health and that of each service through Check and Watch', async () => {

@@ -227,7 +227,7 @@ function unaryHandler(route: Route, { limits, admission }: RouteParts) {
     const context = contextOf(call, route, cancellation, admitted, undefined);
     const request = () => {
       metered.identify(context);
-      return metered.decode(call.request);
+      return metered.decode(metered.unaryRequest);
     };
     metered.isHandling = true;
     route
