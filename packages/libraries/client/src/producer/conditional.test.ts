@@ -36,6 +36,20 @@ test('conditional appends reuse the producer id of a rejected append, and use se
   expect(producer.metrics()).toMatchObject({ recordSendTotal: 4, recordErrorTotal: 1 });
 });
 
+test.each(['none', 'gzip'] as const)(
+  'conditional appends continue in a recreated topic (%s)',
+  async (compressionType) => {
+    const producer = harness.client.producer({ compressionType });
+    const append = (key: string) => producer.send({ ...event, key }, { expectedLastOffset: -1 });
+    await harness.run(Promise.all(['a', 'b'].map(append)));
+    harness.cluster.deleteTopic('t');
+    harness.cluster.createTopic('t', 2);
+    expect(await harness.run(append('a'))).toMatchObject({ offset: 0 });
+    await expect(harness.run(append('a'))).rejects.toMatchObject({ errorName: 'APPEND_CONFLICT' });
+    expect(harness.cluster.records('t', 0)).toHaveLength(1);
+  },
+);
+
 test.each([
   ['no condition', [event], {}],
   ['no records', [], { expectedEndOffset: 0 }],

@@ -11,6 +11,7 @@ import {
   BatchBuilder,
   FIRST_REQUEST_PRODUCER_ID,
   REQUEST_MEMORY_MS,
+  setProducerState,
   toBarnabasError,
 } from '@barnabas/protocol';
 import type { CompressionType, ProducerState, Record as BatchRecord } from '@barnabas/protocol';
@@ -19,6 +20,7 @@ import { partitionName } from '../../records.js';
 import type { TopicPartition } from '../../records.js';
 import { PartitionForwarder } from './batch-forwarder.js';
 import type { AppendResult, WireCondition } from './outbound.js';
+import { SEQUENCE_GAP_ERRORS } from './partition-sender.js';
 import type { ProduceDispatcher } from './produce-dispatcher.js';
 
 export interface ConditionalAppend {
@@ -78,15 +80,26 @@ export class ConditionalAppends {
     };
   }
 
-  async #send(builder: BatchBuilder, { at, condition, timeoutMs }: Target): Promise<AppendResult> {
+  async #send(builder: BatchBuilder, { at, condition, timeoutMs }: Target, rejected?: Buffer): Promise<AppendResult> {
+    const { clock } = this.router.environment;
+    const deadline = clock.monotonic() + timeoutMs;
     const session = this.#take(at);
+    let batch = rejected && Buffer.from(rejected);
     try {
-      const result = await session.forward.append(builder.build(session.state), timeoutMs, condition);
+      if (batch === undefined) batch = builder.build(session.state);
+      else setProducerState(batch, 0, session.state);
+      const result = await session.forward.append(batch, timeoutMs, condition);
       session.state = { ...session.state, baseSequence: (session.state.baseSequence + builder.recordCount) % 2 ** 31 };
       this.#giveBack(at, session);
       return result;
     } catch (thrown) {
       const error = toBarnabasError(thrown);
+      // The partition has lost the sessions' earlier batches: its topic was recreated, or a leader was elected without
+      // them. This batch is in no log, or the forwarder would have reported NETWORK_EXCEPTION.
+      if (SEQUENCE_GAP_ERRORS.has(error.errorName) && session.state.baseSequence > 0) {
+        this.#idle.delete(partitionName(at.topic, at.partition));
+        return this.#send(builder, { at, condition, timeoutMs: Math.max(1, deadline - clock.monotonic()) }, batch);
+      }
       // After any other error the batch and its sequence numbers may be in the log, so the session is not reused.
       if (error.errorName === 'APPEND_CONFLICT') this.#giveBack(at, session);
       throw error;

@@ -17,7 +17,10 @@ import { partitionName } from '../../records.js';
 import { isFailure, mayHaveBeenAppended } from './outbound.js';
 import type { AppendResult, BatchSize, OutboundBatch } from './outbound.js';
 
-const SEQUENCE_GAP_ERRORS: ReadonlySet<ErrorName> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']);
+export const SEQUENCE_GAP_ERRORS: ReadonlySet<ErrorName> = new Set([
+  'OUT_OF_ORDER_SEQUENCE_NUMBER',
+  'UNKNOWN_PRODUCER_ID',
+]);
 
 /** How to handle a batch that a leader rejected. */
 export type Verdict<B> =
