@@ -40,8 +40,10 @@ test('a statement waits for a restarting gateway, although the brokers reject SQ
   expect((await firstRow(() => (++attempts < 5 ? down : undefined))).value).toEqual({ n: 1 });
 });
 
-test('a statement that times out names the silent node and the setting', async () => {
-  await expect(firstRow(() => down)).rejects.toThrow(/No response from gateway:1.*sql.enable=true/);
+test('a statement that times out names the silent node, its connection error and the setting', async () => {
+  await expect(firstRow(() => down)).rejects.toThrow(
+    /No response from gateway:1 \(connection refused\).*sql.enable=true/,
+  );
 });
 
 test('a statement fails once every bootstrap node has rejected SQL, even if a broker is down', async () => {

@@ -37,6 +37,7 @@ export async function* runSql(
   /** Nodes that do not serve SQL (brokers and some gateways). */
   const unsupportedChannels = new Set<Channel>();
   let advice: BarnabasError | undefined;
+  const connectionErrors = new Map<Channel, string>();
   // Until the first message arrives, fail over to another node if one does not respond.
   const responses = await pool.call(async (channel) => {
     const opened = new Responses(channel, request);
@@ -44,8 +45,11 @@ export async function* runSql(
       await opened.first();
       return opened;
     } catch (error) {
-      if (!isUnserved(error))
-        throw error instanceof BarnabasError && error.errorName === 'NETWORK_EXCEPTION' ? (advice ?? error) : error;
+      if (error instanceof BarnabasError && error.errorName === 'NETWORK_EXCEPTION') {
+        connectionErrors.set(channel, error.message);
+        throw advice ?? error;
+      }
+      if (!isUnserved(error)) throw error;
       const reason =
         'No known node serves SQL. Set sql.enable=true on a gateway, and use that gateway as the bootstrap address.';
       const isRepeated = unsupportedChannels.has(channel);
@@ -54,9 +58,13 @@ export async function* runSql(
       const silent = pool.bootstrap.filter((address) => !unsupportedChannels.has(pool.channel(address)));
       if (silent.length === 0)
         throw new BarnabasError(isRepeated ? 'UNSUPPORTED_VERSION' : 'BROKER_NOT_AVAILABLE', reason);
+      const described = silent.map((address) => {
+        const cause = connectionErrors.get(pool.channel(address));
+        return cause === undefined ? address : `${address} (${cause})`;
+      });
       advice = new BarnabasError(
         'BROKER_NOT_AVAILABLE',
-        `No response from ${silent.join(' or ')}, and no other known node serves SQL. Bootstrap from a running gateway that has sql.enable=true.`,
+        `No response from ${described.join(' or ')}, and no other known node serves SQL. Bootstrap from a running gateway that has sql.enable=true.`,
       );
       throw advice;
     }
