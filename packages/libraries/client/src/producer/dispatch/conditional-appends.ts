@@ -84,7 +84,7 @@ export class ConditionalAppends {
     const { clock } = this.router.environment;
     const deadline = clock.monotonic() + timeoutMs;
     const session = this.#take(at);
-    let batch = rejected && Buffer.from(rejected);
+    let batch: Buffer | undefined = rejected && Buffer.from(rejected);
     try {
       if (batch === undefined) batch = builder.build(session.state);
       else setProducerState(batch, 0, session.state);
