@@ -56,7 +56,7 @@ export class MeteredCall implements Call, RequestSink, Transfer {
   /** A unary handler is running. It may outlive its caller. */
   isHandling = false;
   /**
-   * Kept here until it has been handled, because grpc-js would keep it for as long as the call. On Node.js 26 that is often
+   * The request's bytes, until it is handled. grpc-js would keep them for as long as the call. On Node.js 26 that is often
    * until a full garbage collection: V8 allocates one closure of every Writable in the old generation.
    */
   unaryRequest: Buffer = NO_BYTES;
@@ -387,6 +387,7 @@ export class MeteredCall implements Call, RequestSink, Transfer {
   }
 
   #releaseCall(): void {
+    this.unaryRequest = NO_BYTES;
     this.account.release('requests', this.#requestBytes);
     this.account.release(this.#fixedUse, this.#fixedBytes);
     this.#requestBytes = 0;
