@@ -1,10 +1,9 @@
 /** Quota enforcement on services: how calls and streams are throttled, and how the throttle time is reported. */
-import { noMetrics } from '@barnabas/common';
+import { deferred, noMetrics } from '@barnabas/common';
 import { internal, v1 } from '@barnabas/protocol';
 import { rejectAll, service } from '@barnabas/rpc';
 import type { Handlers, MessageStream, ServiceRegistration } from '@barnabas/rpc';
 import { smallCluster, TestNetwork } from '@barnabas/metadata/testing';
-import { until } from '../../../../../test/support/until.js';
 import { QuotaControl } from './quota-control.js';
 
 let network: TestNetwork;
@@ -41,9 +40,18 @@ function serve(registration: ServiceRegistration) {
 /** Collects the messages of a stream. */
 function listen<T>(stream: MessageStream<T, never>) {
   const messages: T[] = [];
-  stream.handle({ onMessage: (message) => void messages.push(message), onClose() {} });
+  let next = deferred<void>();
+  stream.handle({
+    onMessage(message) {
+      messages.push(message);
+      next.resolve();
+      next = deferred();
+    },
+    onClose() {},
+  });
+  // Polling in real time would let the simulated clock run past the message.
   const waitForMessages = async (count: number) => {
-    await until(() => messages.length >= count);
+    while (messages.length < count) await next.promise;
   };
   return { messages, arrived: (count: number) => network.until(waitForMessages(count)) };
 }
