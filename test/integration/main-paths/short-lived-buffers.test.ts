@@ -1,4 +1,4 @@
-/** Among the main paths, because those also run on the newest supported release of Node.js. */
+/** This test is in main-paths so that the `lts` suite runs it. On Node.js 20, it passes without any V8 settings. */
 import { spawnSync } from 'node:child_process';
 import { repository } from '../../support/node-process.js';
 
@@ -22,6 +22,7 @@ test('short-lived buffers are freed without a full garbage collection', () => {
   const result = spawnSync(process.execPath, [...FLAGS, '--expose-gc', '--trace-gc', '-e', PROGRAM], {
     cwd: repository,
     encoding: 'utf8',
+    timeout: 45_000,
   });
   expect(result).toMatchObject({ status: 0, stderr: '' });
   expect(result.stdout.match(/Scavenge/g)?.length).toBeGreaterThan(10);

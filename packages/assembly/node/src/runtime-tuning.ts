@@ -34,9 +34,9 @@ const NO_PRETENURING_FLAG = '--no-allocation-site-pretenuring';
 const EARLY_OPTIMIZATION_FLAG = '--interrupt-budget=30000';
 
 /**
- * Node.js 26 has twice the young generation of Node.js 20 at the same memory limit. A busy node allocates 64 MiB of
- * short-lived buffers before it fills, which starts a full collection. This flag halves the share at which a young
- * collection frees them. A much lower share moves requests that are still in flight to the old generation.
+ * From Node.js 24 on, the young generation is at least twice as large. A busy node allocates 64 MiB of short-lived
+ * buffers between two young collections, which starts a full one. This flag schedules a young collection when the
+ * generation is 40% full instead of 80%. A much lower value promotes in-flight requests to the old generation.
  */
 const EARLY_YOUNG_COLLECTION_FLAG = '--minor-gc-task-trigger=40';
 
@@ -65,7 +65,7 @@ export function tuneV8(): void {
   isTuned = true;
   setFlagsFromString(HEAP_GROWTH_FLAG);
   setFlagsFromString(NO_PRETENURING_FLAG);
-  if (process.versions.node.startsWith('26.')) setFlagsFromString(EARLY_YOUNG_COLLECTION_FLAG);
+  if (Number.parseInt(process.versions.node, 10) >= 24) setFlagsFromString(EARLY_YOUNG_COLLECTION_FLAG);
   // If a full collection finds none of process.nextTick's objects alive, V8 discards their shape and creates all later
   // ones on a slow path. That costs 3% of the event loop under a load of unary calls, so keep one alive.
   process.nextTick(() => retained.push(executionAsyncResource()));
