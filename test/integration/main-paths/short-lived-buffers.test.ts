@@ -16,7 +16,13 @@ const PROGRAM = `
   })();
 `;
 /** These make the collections independent of the machine's memory and speed. */
-const FLAGS = ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc', '--no-memory-reducer'];
+const FLAGS = [
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--initial-old-space-size=256',
+  '--single-threaded-gc',
+  '--no-memory-reducer',
+];
 
 test('short-lived buffers are freed without a full garbage collection', () => {
   const result = spawnSync(process.execPath, [...FLAGS, '--expose-gc', '--trace-gc', '-e', PROGRAM], {
