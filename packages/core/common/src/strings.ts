@@ -1,7 +1,10 @@
 /** Parsing and formatting that need no I/O, so that cores can use it too. */
 
-/** Decodes a URL component. If it is malformed, returns the result of `onInvalid`, which may throw instead. */
-export function percentDecode(text: string, onInvalid: (text: string) => string): string {
+/**
+ * Decodes a URL component. If it is malformed, returns the result of `onInvalid`, which may throw instead. By default
+ * it is returned unchanged, so that a password such as `50%off` works without escaping.
+ */
+export function percentDecode(text: string, onInvalid: (text: string) => string = () => text): string {
   try {
     return decodeURIComponent(text);
   } catch {

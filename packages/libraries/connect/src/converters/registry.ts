@@ -5,7 +5,7 @@
  * are cached temporarily and thrown as record errors.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { shortName } from '@barnabas/common';
+import { percentDecode, shortName } from '@barnabas/common';
 import { readTextFile } from '@barnabas/common/text';
 import { headerOf } from '@barnabas/schemas';
 import type { ConnectorConfig } from '../api.js';
@@ -64,7 +64,7 @@ export class SchemaRegistry {
     const urls = read.list('schema.registry.url').map((url) => new URL(url));
     const [first] = urls;
     // fetch does not accept credentials in a URL.
-    const inUrl = first?.username ? `${decodeURIComponent(first.username)}:${decodeURIComponent(first.password)}` : '';
+    const inUrl = first?.username ? `${percentDecode(first.username)}:${percentDecode(first.password)}` : '';
     const user = read.text('basic.auth.user.info') || inUrl;
     this.#urls = urls.map((url) => url.origin + url.pathname.replace(/\/$/, ''));
     this.#headers = {

@@ -1,6 +1,7 @@
 /** Connections to MySQL and MariaDB, and their configuration keys. */
 import type { Socket } from 'node:net';
 import type { Connection as Driver, ConnectionOptions } from 'mysql2';
+import { percentDecode } from '@barnabas/common';
 import { readTextFile } from '@barnabas/connect';
 import type { ConfigKey } from '@barnabas/connect';
 import { notEmpty } from '../shared/settings.js';
@@ -37,7 +38,7 @@ function ignoredTlsParameter(text: string): string | undefined {
 
 export function databaseOf(text: string): string | undefined {
   try {
-    return decodeURIComponent(parse(text).pathname.slice(1)) || undefined;
+    return percentDecode(parse(text).pathname.slice(1)) || undefined;
   } catch {
     return undefined;
   }
@@ -77,8 +78,8 @@ export function connectionOptions(settings: Settings): ConnectionOptions {
     host: url.hostname.replace(/^\[|\]$/g, ''),
     port: Number(url.port || 3306),
     database: databaseOf(text) ?? '',
-    user: settings.optional('connection.user') ?? decodeURIComponent(url.username),
-    password: settings.optional('connection.password') ?? decodeURIComponent(url.password),
+    user: settings.optional('connection.user') ?? percentDecode(url.username),
+    password: settings.optional('connection.password') ?? percentDecode(url.password),
     ...(ssl === undefined ? {} : { ssl }),
     charset: 'utf8mb4',
     connectTimeout: 30_000,

@@ -1,6 +1,7 @@
 /** A connection to a Redis or Valkey server, and its configuration keys. */
 import net from 'node:net';
 import tls from 'node:tls';
+import { percentDecode } from '@barnabas/common';
 import type { ConfigKey } from '@barnabas/connect';
 import type { Settings } from '../shared/settings.js';
 import { tlsFiles, tlsKeys } from '../shared/tls.js';
@@ -82,8 +83,8 @@ export class RedisConnection {
     };
     // Commands wait until the socket is open.
     const connection = new RedisConnection(url.protocol === 'rediss:' ? tls.connect(options) : net.connect(address));
-    const user = settings.optional('redis.username') ?? decodeURIComponent(url.username);
-    const password = settings.optional('redis.password') ?? decodeURIComponent(url.password);
+    const user = settings.optional('redis.username') ?? percentDecode(url.username);
+    const password = settings.optional('redis.password') ?? percentDecode(url.password);
     const database = url.pathname.slice(1);
     const greeting: Command[] = [];
     if (password !== '') greeting.push(['AUTH', ...(user === '' ? [] : [user]), password]);

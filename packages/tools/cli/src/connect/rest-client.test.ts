@@ -7,3 +7,9 @@ test('the Connect REST client moves a password from the URL to a header, and hid
   });
   expect(splitCredentials('http://127.0.0.1:8083')).toEqual({ url: 'http://127.0.0.1:8083', headers: {} });
 });
+
+test('uses a password with an unescaped percent sign literally', () => {
+  expect(splitCredentials('https://ann%40shop:50%off@host').headers).toEqual({
+    authorization: `Basic ${Buffer.from('ann@shop:50%off').toString('base64')}`,
+  });
+});

@@ -1,4 +1,5 @@
 /** A client for a Connect worker's REST API. An error response becomes the command's error. */
+import { percentDecode } from '@barnabas/common';
 import type { NewConnector } from '@barnabas/connect/keys';
 import { parseJsonExactly, stringifyJson } from '@barnabas/protocol';
 import { CliError } from '../errors.js';
@@ -21,7 +22,8 @@ export class WorkerError extends CliError {
 export function splitCredentials(url: string): { readonly url: string; readonly headers: Record<string, string> } {
   const [, scheme = '', user, rest = ''] = /^(https?:\/\/)([^/]*)@(.*)$/i.exec(url) ?? [];
   if (user === undefined) return { url, headers: {} };
-  const authorization = `Basic ${Buffer.from(decodeURIComponent(user)).toString('base64')}`;
+  const credentials = user.replace(/[^:]+/g, (part) => percentDecode(part));
+  const authorization = `Basic ${Buffer.from(credentials).toString('base64')}`;
   return { url: scheme + rest, headers: { authorization } };
 }
 
