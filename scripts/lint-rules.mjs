@@ -16,6 +16,7 @@ const SHARED_FUNCTIONS = {
   isWildcardHost: '@barnabas/common/hosts',
   ownProperty: '@barnabas/common',
   percentDecode: '@barnabas/common',
+  resolvePointer: '@barnabas/schemas/json-pointer',
   sleep: '@barnabas/common or node:timers/promises',
   sleepUnlessAborted: '@barnabas/common/system',
   splitList: '@barnabas/common',

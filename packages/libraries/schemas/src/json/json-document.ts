@@ -6,6 +6,7 @@ import type addFormats from 'ajv-formats';
 import { linearRegExp } from '@barnabas/common/regex';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import type { ParsedSchema, SchemaSource } from '../schema.js';
+import { resolvePointer } from './json-pointer.js';
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 export type Node = boolean | JsonObject;
@@ -170,20 +171,11 @@ function find(reference: string, from: Document, others: ReadonlyMap<string, Doc
   const document = own === undefined ? other : from;
   const start = own ?? other?.named.get(place) ?? other?.root;
   if (document !== undefined && start !== undefined) {
-    const resolved = fragment.startsWith('/') ? resolvePointer(start, fragment) : fragment === '' ? start : undefined;
+    const resolved = resolvePointer(start, `#${fragment}`);
     const node = resolved ?? document.named.get(`#${fragment}`);
     if (isNode(node)) return { node, document };
   }
   throw new Error(`cannot resolve $ref ${JSON.stringify(reference)}. Add it to the schema’s references`);
-}
-
-function resolvePointer(start: Node, pointer: string): unknown {
-  let value: unknown = start;
-  for (const part of pointer.slice(1).split('/')) {
-    const key = decodeURIComponent(part).replaceAll('~1', '/').replaceAll('~0', '~');
-    value = Array.isArray(value) ? value[Number(key)] : isObject(value) ? value[key] : undefined;
-  }
-  return value;
 }
 
 /** Sorts members by name. The names in `required` are sorted too, because their order is insignificant. */

@@ -6,6 +6,7 @@ import type { FieldType, ValueCodec } from '../codec/value-codec.js';
 import type { SchemaSource } from '../schema.js';
 import { makeValidator, parseJsonSchema, withKnownDraft } from './json-document.js';
 import type { Node } from './json-document.js';
+import { resolvePointer } from './json-pointer.js';
 import { JsonShapes } from './json-shapes.js';
 
 /** With `reader`, decoded values are adapted to that schema and validated against it. */
@@ -61,10 +62,7 @@ const MAX_DEPTH = 6;
 function resolveReference(node: unknown, root: unknown): unknown {
   const reference = isFields(node) ? node['$ref'] : undefined;
   if (typeof reference !== 'string' || !reference.startsWith('#/')) return node;
-  return reference
-    .slice(2)
-    .split('/')
-    .reduce((found, name) => (isFields(found) ? found[name] : undefined), root);
+  return resolvePointer(root, reference);
 }
 
 /** Omits the fields whose type the schema does not state plainly. */

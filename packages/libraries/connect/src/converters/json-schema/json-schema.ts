@@ -2,6 +2,7 @@
  * Converts between Connect schemas and JSON Schema. Properties and titles match Confluent's converter, so that it
  * recovers the same Connect schema.
  */
+import { resolvePointer } from '@barnabas/schemas/json-pointer';
 import type { Schema, SchemaField, SchemaType } from '../../api.js';
 import { isStructOrMap, LOGICAL, optional } from '../../data/schema.js';
 import type { Struct } from '../../data/schema.js';
@@ -74,9 +75,18 @@ export function fromJsonSchema(
   root: unknown,
   valueOf: (schema: Schema, value: unknown) => unknown,
 ): Schema | undefined {
+  const targets = new Map<unknown, Schema | undefined>();
+  const readTarget = (target: unknown, depth: number): Schema | undefined => {
+    if (!targets.has(target)) {
+      // A recursive reference finds this entry. Connect schemas cannot be recursive.
+      targets.set(target, undefined);
+      targets.set(target, read(target, depth));
+    }
+    return targets.get(target);
+  };
   const read = (json: unknown, depth: number): Schema | undefined => {
     if (!isStructOrMap(json) || depth > MAX_DEPTH) return undefined;
-    if (typeof json['$ref'] === 'string') return read(resolvePointer(root, json['$ref']), depth + 1);
+    if (typeof json['$ref'] === 'string') return readTarget(resolvePointer(root, json['$ref']), depth + 1);
     const branches = json['oneOf'] ?? json['anyOf'];
     if (Array.isArray(branches)) {
       const others = branches.filter((branch) => !isStructOrMap(branch) || branch['type'] !== 'null');
@@ -146,12 +156,4 @@ function fieldsOf(json: Struct, read: (property: unknown) => Schema | undefined)
       return [{ name, schema: indexOf(property) >= 0 || required.includes(name) ? schema : optional(schema) }];
     });
   return fields.length === properties.length ? fields : undefined;
-}
-
-function resolvePointer(root: unknown, reference: string): unknown {
-  if (!reference.startsWith('#')) return undefined;
-  return reference
-    .split('/')
-    .slice(1)
-    .reduce((value, part) => (isStructOrMap(value) ? value[decodeURIComponent(part)] : undefined), root);
 }
