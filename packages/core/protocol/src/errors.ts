@@ -89,6 +89,11 @@ export function isErrorName(name: string): name is ErrorName {
   return Object.hasOwn(ERRORS, name);
 }
 
+/** Whether a leader rejected a batch because its log lacks the producer's preceding batches. */
+export function isSequenceGap({ errorName }: BarnabasError): boolean {
+  return errorName === 'OUT_OF_ORDER_SEQUENCE_NUMBER' || errorName === 'UNKNOWN_PRODUCER_ID';
+}
+
 /** The wire form of an error, barnabas.v1.Error. */
 export interface ErrorMessage {
   /** The numeric code in the error table. */

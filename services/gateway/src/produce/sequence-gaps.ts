@@ -10,7 +10,7 @@
  */
 import { growingPauseMs, sleep } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, isSequenceGap } from '@barnabas/protocol';
 
 const GRACE_MS = 3_000;
 const BACKOFF = { minMs: 20, maxMs: 500 };
@@ -52,6 +52,4 @@ export class SequenceGaps {
   }
 }
 
-const isGap = (error: unknown): boolean =>
-  error instanceof BarnabasError &&
-  (error.errorName === 'OUT_OF_ORDER_SEQUENCE_NUMBER' || error.errorName === 'UNKNOWN_PRODUCER_ID');
+const isGap = (error: unknown): boolean => error instanceof BarnabasError && isSequenceGap(error);

@@ -4,7 +4,7 @@
  * continues with a new producer id. It is written for the simulator, and also misbehaves by sending duplicate requests
  * and abandoning connections.
  */
-import { errorFromProto, v1 } from '@barnabas/protocol';
+import { errorFromProto, isSequenceGap, v1 } from '@barnabas/protocol';
 import type { BarnabasError, CompressionType } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';
 import { checkProduceResponse } from './checks/produce-responses.js';
@@ -35,9 +35,6 @@ interface Connection {
   /** The requests awaiting a response. */
   readonly awaited: Set<number>;
 }
-
-/** Errors that mean that the log is missing a batch's predecessors. */
-const SEQUENCE_GAP_ERRORS: ReadonlySet<string> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'UNKNOWN_PRODUCER_ID']);
 
 export class SimulatedProducer {
   readonly #style: ProducerStyle;
@@ -233,8 +230,8 @@ export class SimulatedProducer {
     if (isRecreated) this.#startNewSession('the topic was recreated');
     else if (error.retriable || error.errorName === 'KAFKA_STORAGE_ERROR') this.#scheduleRetry();
     // A batch whose predecessor was rejected waits for that one to be retried.
-    else if (SEQUENCE_GAP_ERRORS.has(error.errorName) && writer.pending[0] !== batch) this.#scheduleRetry();
-    else if (SEQUENCE_GAP_ERRORS.has(error.errorName)) this.#checkSequenceGap(writer, error);
+    else if (isSequenceGap(error) && writer.pending[0] !== batch) this.#scheduleRetry();
+    else if (isSequenceGap(error)) this.#checkSequenceGap(writer, error);
     else if (error.errorName === 'INVALID_TIMESTAMP')
       this.#startNewSession('the timestamp was rejected because of clock skew');
     else throw unexpectedErrorViolation(writer, error);

@@ -7,7 +7,7 @@
  * The client treats a definite rejection as proof that the batch is in no log, so it never gets one after an attempt
  * with an unknown outcome.
  */
-import { BarnabasError, forEachBatch, v1 } from '@barnabas/protocol';
+import { BarnabasError, forEachBatch, isSequenceGap, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../../cluster/cluster-router.js';
 import { MAX_IN_FLIGHT_WITH_IDEMPOTENCE } from '../../options/producer-options.js';
 import { PersistentErrors, isFailure, mayHaveBeenAppended, possiblyAppended } from './outbound.js';
@@ -160,7 +160,7 @@ class ForwardFeed implements BatchFeed<ForwardedBatch> {
 
   judge(batch: ForwardedBatch, error: BarnabasError, isOldest: boolean, isBehind = false): Verdict<ForwardedBatch> {
     // A sequence gap after a batch that awaits a retry was caused here, not by the client.
-    const isGap = error.errorName === 'OUT_OF_ORDER_SEQUENCE_NUMBER' || error.errorName === 'UNKNOWN_PRODUCER_ID';
+    const isGap = isSequenceGap(error);
     const isOwnGap = isGap && !isOldest;
     const canResend = batch.isIdempotent || !batch.isUncertain;
     const isForClient = this.#persistentErrors.isForClient(error, isOldest, isBehind);

@@ -10,6 +10,7 @@ import {
   BarnabasError,
   BatchBuilder,
   FIRST_REQUEST_PRODUCER_ID,
+  isSequenceGap,
   REQUEST_MEMORY_MS,
   setProducerState,
   toBarnabasError,
@@ -20,7 +21,6 @@ import { partitionName } from '../../records.js';
 import type { TopicPartition } from '../../records.js';
 import { PartitionForwarder } from './batch-forwarder.js';
 import type { AppendResult, WireCondition } from './outbound.js';
-import { SEQUENCE_GAP_ERRORS } from './partition-sender.js';
 import type { ProduceDispatcher } from './produce-dispatcher.js';
 
 export interface ConditionalAppend {
@@ -96,7 +96,7 @@ export class ConditionalAppends {
       const error = toBarnabasError(thrown);
       // The partition has lost the sessions' earlier batches: its topic was recreated, or a leader was elected without
       // them. This batch is in no log, or the forwarder would have reported NETWORK_EXCEPTION.
-      if (SEQUENCE_GAP_ERRORS.has(error.errorName) && session.state.baseSequence > 0) {
+      if (isSequenceGap(error) && session.state.baseSequence > 0) {
         this.#idle.delete(partitionName(at.topic, at.partition));
         return this.#send(builder, { at, condition, timeoutMs: Math.max(1, deadline - clock.monotonic()) }, batch);
       }

@@ -11,16 +11,10 @@
  *   PL4  every batch taken from the feed is settled exactly once
  */
 import { assert } from '@barnabas/common';
-import { BarnabasError } from '@barnabas/protocol';
-import type { ErrorName } from '@barnabas/protocol';
+import { BarnabasError, isSequenceGap } from '@barnabas/protocol';
 import { partitionName } from '../../records.js';
 import { isFailure, mayHaveBeenAppended } from './outbound.js';
 import type { AppendResult, BatchSize, OutboundBatch } from './outbound.js';
-
-export const SEQUENCE_GAP_ERRORS: ReadonlySet<ErrorName> = new Set([
-  'OUT_OF_ORDER_SEQUENCE_NUMBER',
-  'UNKNOWN_PRODUCER_ID',
-]);
 
 /** How to handle a batch that a leader rejected. */
 export type Verdict<B> =
@@ -273,7 +267,7 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     }
     this.#isMuted = true;
     // A batch rejected because of a gap is retried with its predecessor, whose backoff applies.
-    if (isOldest || !SEQUENCE_GAP_ERRORS.has(error.errorName)) {
+    if (isOldest || !isSequenceGap(error)) {
       this.#failures++;
       this.lastRefusal = error;
       this.#notBeforeMs = verdict.kind === 'retry' ? pauseUntilMs : 0;
