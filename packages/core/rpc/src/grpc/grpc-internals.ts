@@ -10,6 +10,7 @@
  *   call.stream.session                      identifies a call's connection, so that its caller is created only once
  *   handleDataFrame, handleEndEvent,         requests are read by request-reader.ts, which reserves their memory first
  *   incomingEncoding, cancelled
+ *   notifyOnCancel                           ends a call before stream-resets.ts resets its stream
  *   metadataSent                             a unary response's headers are constant, and grpc-js builds them each time
  *   metadata.internalRepr                    lists a call's headers without copying them into an object first
  *   http2Server.listen                       binds to `::`, which fails on a machine without IPv6
@@ -30,13 +31,20 @@ import type {
   ServerInterceptingCallInterface,
 } from '@grpc/grpc-js';
 import { Http2SubchannelConnector } from '@grpc/grpc-js/build/src/transport.js';
-import type { Http2Server, Http2Session, ServerHttp2Session, ServerHttp2Stream, ServerOptions } from 'node:http2';
-import { constants } from 'node:http2';
+import type {
+  ClientHttp2Session,
+  Http2Server,
+  Http2Session,
+  ServerHttp2Session,
+  ServerHttp2Stream,
+  ServerOptions,
+} from 'node:http2';
 import type { ListenOptions, Socket, TcpSocketConnectOpts } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { PeerFacts } from '../admission.js';
 import { Dialer } from './dialer.js';
 import { ConnectionLifetime } from './connection-lifetime.js';
+import { deferResets } from './stream-resets.js';
 import type { ConnectionAge, ServerLimits } from '../limits.js';
 import { certificateFacts } from '../tls/connection-server.js';
 import { peerHost } from '../types.js';
@@ -56,6 +64,7 @@ export interface BaseCall extends ServerInterceptingCallInterface {
   metadataSent: boolean;
   handleDataFrame(chunk: Buffer): void;
   handleEndEvent(): void;
+  notifyOnCancel(): void;
 }
 
 const UNARY_HEADERS = {
@@ -203,12 +212,12 @@ interface ConnectorInternals {
     socket: unknown,
     address: unknown,
     options: Readonly<Record<string, unknown>>,
-  ): Promise<{ readonly session: Http2Session }>;
+  ): Promise<{ readonly session: ClientHttp2Session }>;
 }
 
 /**
- * Gives channels with DIALER_OPTION that dialer, and pings after a GOAWAY. Other channels of this process are
- * not affected. Idempotent.
+ * Gives channels with DIALER_OPTION that dialer, pings after a GOAWAY, and deferred resets. Other channels of this
+ * process are not affected. Idempotent.
  */
 export function tuneClients(): void {
   if (areClientsTuned) return;
@@ -227,7 +236,9 @@ export function tuneClients(): void {
   };
   internals.createSession = async function createSession(socket, address, options) {
     const transport = await create.call(this, socket, address, options);
-    if (DIALER_OPTION in options) allowPingsWhileDraining(transport.session);
+    if (!(DIALER_OPTION in options)) return transport;
+    allowPingsWhileDraining(transport.session);
+    deferResets(transport.session);
     return transport;
   };
 }
@@ -265,9 +276,4 @@ function streamOf(call: object): ServerHttp2Stream {
  */
 export function isRefusedStream({ details }: { readonly details: string }): boolean {
   return /^Stream refused by server|NGHTTP2_REFUSED_STREAM/.test(details);
-}
-
-/** Aborts a call immediately, discarding any unsent data. */
-export function resetStream(call: object, reason: 'cancelled' | 'too-slow'): void {
-  streamOf(call).close(reason === 'cancelled' ? constants.NGHTTP2_CANCEL : constants.NGHTTP2_ENHANCE_YOUR_CALM);
 }

@@ -11,7 +11,6 @@ import { systemTimers } from '@barnabas/common/system';
 import { Metadata } from '@grpc/grpc-js';
 import type { ServerInterceptingCallInterface, status as Status } from '@grpc/grpc-js';
 import type { ServerHttp2Stream } from 'node:http2';
-import { constants } from 'node:http2';
 import { memoryExhausted, writesInterrupted } from '../call-errors.js';
 import { NODE_HEADER } from '../caller.js';
 import { decodeRequest, decodeRequestSliced } from '../codec.js';
@@ -29,6 +28,8 @@ import type { BaseCall } from './grpc-internals.js';
 import type { MeteredConnection } from './metered-connection.js';
 import { PREFIX_BYTES, RequestReader } from './request-reader.js';
 import type { RequestSink } from './request-reader.js';
+import { destroyIfReset, resetCall } from './stream-resets.js';
+import type { ResetReason } from './stream-resets.js';
 import { StreamStarts } from './stream-starts.js';
 
 type Call = ServerInterceptingCallInterface;
@@ -106,6 +107,10 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     this.#responses = new ResponseMemory(this.connection.budget, this.account, priority, this);
     if (this.#isClosed) this.#responses.close();
     return this.#responses;
+  }
+
+  reset(reason: ResetReason): void {
+    resetCall(this.base, reason);
   }
 
   /** Names the account. Call it once the caller has been authenticated. */
@@ -197,12 +202,10 @@ export class MeteredCall implements Call, RequestSink, Transfer {
 
   /** Resets the stream if a status would wait behind unread messages. */
   abort(): void {
-    if (this.#isWriting || this.#hasStatus)
-      this.stream.close(this.#mayHaveWritten ? constants.NGHTTP2_CANCEL : constants.NGHTTP2_ENHANCE_YOUR_CALM);
-    else this.onRejected();
-    // Node destroys a closed stream only when its reset has been sent, which a full socket prevents.
-    if (this.stream.closed) this.stream.destroy();
-    else if (!this.#isClosed) this.connection.budget.watch(this);
+    if (this.#isWriting || this.#hasStatus || this.stream.closed)
+      return this.reset(this.#mayHaveWritten ? 'cancelled' : 'too-slow');
+    this.onRejected();
+    if (!this.#isClosed) this.connection.budget.watch(this);
   }
 
   get #mayHaveWritten(): boolean {
@@ -266,7 +269,7 @@ export class MeteredCall implements Call, RequestSink, Transfer {
 
   start(listener: Listener): void {
     this.#listener = listener;
-    this.stream.on('close', () => this.#close());
+    this.stream.on('close', () => this.#close()).on('end', destroyIfReset);
     this.stream.resume();
     if (!(this.route.isInternal && this.connection.isNode)) this.connection.budget.watch(this);
     if (this.tryReserve(this.#fixedBytes, this.#fixedUse) || this.#tryReserveForGateway()) {

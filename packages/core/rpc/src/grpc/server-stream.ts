@@ -25,7 +25,7 @@ import {
   planHeartbeats,
 } from './heartbeats.js';
 import type { HeartbeatPlan } from './heartbeats.js';
-import { isHalfClosed, pingPeer, resetStream } from './grpc-internals.js';
+import { isHalfClosed, pingPeer } from './grpc-internals.js';
 import type { MeteredCall } from './metered-call.js';
 
 type ServerCall = ServerDuplexStream<Buffer, Buffer> | ServerWritableStream<Buffer, Buffer>;
@@ -139,7 +139,7 @@ export class GrpcServerStream extends GrpcStream {
     if (this.over) return;
     this.#failure ??= abortedByServer();
     this.suppressEvents();
-    resetStream(this.call, 'cancelled');
+    this.metered.reset('cancelled');
   }
 
   protected override onReadEnd(): void {
@@ -156,7 +156,7 @@ export class GrpcServerStream extends GrpcStream {
   protected abandon(error: BarnabasError): void {
     this.#failure ??= error;
     this.suppressEvents();
-    resetStream(this.call, 'too-slow');
+    this.metered.reset('too-slow');
   }
 
   protected sendEnd(error: BarnabasError | undefined): void {
