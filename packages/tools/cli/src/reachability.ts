@@ -5,6 +5,7 @@
 import { connect } from 'node:http2';
 import type { ClientHttp2Session } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { CliError } from './errors.js';
 
 const CONNECT_TIMEOUT_MS = 5_000;
@@ -93,6 +94,8 @@ async function withSession<T>(address: string, use: (session: ClientHttp2Session
     });
   } finally {
     clearTimeout(timer);
+    // Resetting a stream inside an HTTP/2 callback can crash Node.js.
+    await nextTurn();
     session.destroy();
   }
 }
