@@ -18,6 +18,7 @@
  *                                            the kernel keeps trying to connect
  *   createSession, session.closed            Node fails every ping after a GOAWAY, and grpc-js then drops the connection
  *                                            and its streams long before their grace period ends
+ *   createCall, endCall, finalStatus         a failed write would replace an OK status and discard unread messages
  *   session.close                            tryShutdown relies on a callback from every session
  */
 import { InvariantError } from '@barnabas/common';
@@ -212,7 +213,32 @@ interface ConnectorInternals {
     socket: unknown,
     address: unknown,
     options: Readonly<Record<string, unknown>>,
-  ): Promise<{ readonly session: ClientHttp2Session }>;
+  ): Promise<TransportInternals>;
+}
+
+interface TransportInternals {
+  readonly session: ClientHttp2Session;
+  createCall(...parameters: unknown[]): ClientCallInternals;
+}
+
+interface ClientCallInternals {
+  readonly finalStatus: object | null;
+  endCall(status: { readonly details: string }): void;
+}
+
+/** A server may complete a call without reading all requests. Its last messages and its status remain valid. */
+function ignoreLateWriteErrors(transport: TransportInternals): void {
+  const createCall = transport.createCall.bind(transport);
+  transport.createCall = (...parameters) => {
+    const call = createCall(...parameters);
+    call.endCall = endUnlessCompleted;
+    return call;
+  };
+}
+
+function endUnlessCompleted(this: ClientCallInternals, status: { readonly details: string }): void {
+  if (this.finalStatus !== null && status.details.startsWith('Write ')) return;
+  (Object.getPrototypeOf(this) as ClientCallInternals).endCall.call(this, status);
 }
 
 /**
@@ -239,6 +265,7 @@ export function tuneClients(): void {
     if (!(DIALER_OPTION in options)) return transport;
     allowPingsWhileDraining(transport.session);
     deferResets(transport.session);
+    ignoreLateWriteErrors(transport);
     return transport;
   };
 }

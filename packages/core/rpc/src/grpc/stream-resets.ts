@@ -1,5 +1,5 @@
 /**
- * Resets HTTP/2 streams at the end of the event loop turn. All resets must go through this file.
+ * Resets HTTP/2 streams at the end of the event loop turn. A call's resets must go through this file.
  *
  * Node.js runs event listeners and promise callbacks while nghttp2 is parsing a frame, and `stream.close` sends the
  * connection's pending frames immediately. Those may close the stream that is being parsed. nghttp2 then uses freed
