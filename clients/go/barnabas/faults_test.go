@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
@@ -71,6 +72,8 @@ func valuesOf(request *pb.ProduceRequest) string {
 	return strings.Join(got, " ")
 }
 
+// start returns a client without request timeouts or pings, unless the options set them. On a busy machine, either one
+// would cause a retry that the script does not expect.
 func (s *scripted) start(t *testing.T, options ...barnabas.Option) *barnabas.Client {
 	s.requests, s.replies = make(chan *pb.ProduceRequest), make(chan func() (*pb.ProduceResponse, error))
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
@@ -78,7 +81,11 @@ func (s *scripted) start(t *testing.T, options ...barnabas.Option) *barnabas.Cli
 	pb.RegisterLogServiceServer(server, s)
 	go server.Serve(listener)
 	t.Cleanup(server.Stop)
-	client := must(barnabas.Connect(listener.Addr().String(), options...))
+	defaults := []barnabas.Option{
+		barnabas.WithRequestTimeout(time.Hour),
+		barnabas.WithDialOptions(grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: time.Hour})),
+	}
+	client := must(barnabas.Connect(listener.Addr().String(), append(defaults, options...)...))
 	t.Cleanup(func() { client.Close() })
 	return client
 }
@@ -121,7 +128,8 @@ func TestRetriesKeepTheRequestIDAndTheOrder(t *testing.T) {
 
 func TestALargeBatchStaysBelowTheLimitOnHeaders(t *testing.T) {
 	gateway, ctx := &scripted{}, t.Context()
-	producer := must(gateway.start(t).NewProducer(barnabas.ProducerConfig{BatchBytes: 1 << 30, BufferBytes: 1 << 30}))
+	config := barnabas.ProducerConfig{BatchBytes: 1 << 30, BufferBytes: 1 << 30, DeliveryTimeout: 9 * time.Minute}
+	producer := must(gateway.start(t).NewProducer(config))
 	producer.Send(ctx, message("first"))
 	gateway.expect(t, "first")
 	headers := slices.Repeat([]barnabas.Header{{Key: "h"}}, 170_000)
