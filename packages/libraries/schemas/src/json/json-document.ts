@@ -1,5 +1,5 @@
 /** Validates JSON schemas against their declared draft and resolves their `$ref`s. */
-import { isObject } from '@barnabas/common';
+import { isObject, percentDecode } from '@barnabas/common';
 import type Ajv from 'ajv';
 import type { AnySchemaObject, Options } from 'ajv';
 import type addFormats from 'ajv-formats';
@@ -165,6 +165,11 @@ function find(reference: string, from: Document, others: ReadonlyMap<string, Doc
   const existing = from.named.get(reference);
   if (existing !== undefined) return { node: existing, document: from };
   const [place = '', fragment = ''] = reference.split('#');
+  if (fragment.startsWith('/')) {
+    percentDecode(fragment, () => {
+      throw new Error(`$ref ${JSON.stringify(reference)} has an invalid percent escape. Write a percent sign as %25`);
+    });
+  }
   const file = place.slice(place.lastIndexOf('/') + 1);
   const own = place === '' ? from.root : from.named.get(place);
   const other = others.get(place) ?? [...others].find(([name, { named }]) => named.has(place) || name === file)?.[1];

@@ -230,3 +230,9 @@ test('a record cannot cause catastrophic backtracking in a schema pattern', () =
   const validate = makeValidator(schema).compile(schema);
   expect([validate('aaa'), validate(`${'a'.repeat(200)}!`)]).toEqual([true, false]);
 });
+
+test('requires a percent sign in a reference to be escaped', () => {
+  const schema = (name: string) => object({ a: { $ref: `#/definitions/${name}` } }, { definitions: { 'a%': text } });
+  expect(() => parse(schema('a%'))).toThrow('Write a percent sign as %25');
+  expect(() => parse(schema('a%25'))).not.toThrow();
+});

@@ -18,3 +18,9 @@ test('stored user credentials are not treated as a delegation token unless they 
   expect(delegationTokenOf(new Map([['SCRAM-SHA-256', 'salt=a']]))).toBeUndefined();
   expect(delegationTokenOf(new Map([[DELEGATION_TOKEN, 'owner=User:a']]))).toBeUndefined();
 });
+
+test('reads an entry with an invalid percent escape, so that other tokens can still be listed', () => {
+  const entry = 'owner=User:50%,requester=User%3Aann,renewers=,issued=1,expires=2,max=3';
+  const token = delegationTokenOf(new Map([[DELEGATION_TOKEN, entry]]));
+  expect(token).toMatchObject({ owner: 'User:50%', requester: 'User:ann' });
+});

@@ -2,6 +2,7 @@
  * Delegation tokens (KIP-48) in the metadata log. A token is stored as a user named after the token's id, with SCRAM
  * credentials derived from the token's HMAC, and one more entry for its owner and lifetime.
  */
+import { percentDecode } from '@barnabas/common';
 import { string } from '@barnabas/common/config';
 
 /** The entry's key in the configuration of a user. */
@@ -39,7 +40,7 @@ export function formatDelegationToken(token: DelegationToken): string {
 export function delegationTokenOf(entries: ReadonlyMap<string, string>): DelegationToken | undefined {
   const match = FORM.exec(entries.get(DELEGATION_TOKEN) ?? '');
   if (match === null) return undefined;
-  const [owner = '', requester = '', renewers = ''] = match.slice(1, 4).map(decodeURIComponent);
+  const [owner = '', requester = '', renewers = ''] = match.slice(1, 4).map((names) => percentDecode(names));
   const [issuedAt = 0, expiresAt = 0, maxTime = 0] = match.slice(4).map(Number);
   return { owner, requester, renewers: renewers === '' ? [] : renewers.split('\n'), issuedAt, expiresAt, maxTime };
 }
