@@ -24,5 +24,14 @@ test.each(['anyOf', 'allOf'])('does not follow every path through a recursive %s
   };
   const fields = fieldsOf({ $defs: { node }, allOf: [reference], properties: { a: reference, b: { type: 'string' } } });
   expect([...fields]).toEqual([['b', 'string']]);
-  expect(reads).toBeLessThan(10);
+  expect(reads).toBeLessThan(20); // Two passes over each depth, instead of over 1,000 paths.
+});
+
+test('uses the last declaration of a field that is inherited twice', () => {
+  const allOf = [{ $ref: '#/$defs/base' }];
+  const fields = fieldsOf({
+    $defs: { base: { properties: { id: { type: 'integer' } } } },
+    allOf: [{ allOf, properties: { id: { type: 'number' } } }, { allOf }],
+  });
+  expect([...fields]).toEqual([['id', 'integer']]);
 });

@@ -1,4 +1,4 @@
-/** Lists the fields that a JSON schema declares. Each subschema is read at most once for each depth. */
+/** Lists the fields that a JSON schema declares. */
 import { formatAlternatives, isFields } from '../codec/value-codec.js';
 import type { FieldType } from '../codec/value-codec.js';
 import { resolvePointer } from './json-pointer.js';
@@ -26,14 +26,23 @@ export function fieldsOf(root: unknown): Map<string, FieldType> {
         : [(['boolean', 'integer', 'number', 'string'] as const).find((item) => item === name) ?? 'any'];
     });
   });
-  const addFields = subschemaReader(root, ({ properties, allOf }, read) => {
-    for (const part of Array.isArray(allOf) ? allOf : []) read(part);
-    for (const [name, property] of Object.entries(isFields(properties) ? properties : {})) {
+  const partsOf = (allOf: unknown): readonly unknown[] => (Array.isArray(allOf) ? allOf : []);
+  const ownFields = (properties: unknown): (readonly [string, FieldType])[] =>
+    Object.entries(isFields(properties) ? properties : {}).flatMap(([name, property]) => {
       const types = typesOf(property);
-      if (types !== undefined) fields.set(name, formatAlternatives(types));
-    }
-  });
-  addFields(root);
+      return types === undefined ? [] : [[name, formatAlternatives(types)] as const];
+    });
+
+  // A field has the type of its last declaration, and the position of its first one.
+  const lastTypes = new Map<string, FieldType>();
+  subschemaReader(root, ({ properties, allOf }, read) => {
+    for (const [name, type] of ownFields(properties)) if (!lastTypes.has(name)) lastTypes.set(name, type);
+    for (const part of partsOf(allOf).toReversed()) read(part);
+  })(root);
+  subschemaReader(root, ({ properties, allOf }, read) => {
+    for (const part of partsOf(allOf)) read(part);
+    for (const [name, type] of ownFields(properties)) fields.set(name, lastTypes.get(name) ?? type);
+  })(root);
   return fields;
 }
 
