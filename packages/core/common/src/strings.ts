@@ -1,10 +1,18 @@
 /** Parsing and formatting that need no I/O, so that cores can use it too. */
 
+/** One percent-encoded character, of one to four UTF-8 bytes. */
+const ESCAPED_CHARACTER =
+  /%[0-7][\da-f]|%[cd][\da-f]%[89ab][\da-f]|%e[\da-f](?:%[89ab][\da-f]){2}|%f[0-4](?:%[89ab][\da-f]){3}/gi;
+
+function decodeValidEscapes(text: string): string {
+  return text.replace(ESCAPED_CHARACTER, (escaped) => percentDecode(escaped, () => escaped));
+}
+
 /**
  * Decodes a URL component. If it is malformed, returns the result of `onInvalid`, which may throw instead. By default
- * it is returned unchanged, so that a password such as `50%off` works without escaping.
+ * only the invalid escapes are kept, so that a password such as `50%off=1` survives `new URL`, which escapes its `=`.
  */
-export function percentDecode(text: string, onInvalid: (text: string) => string = () => text): string {
+export function percentDecode(text: string, onInvalid: (text: string) => string = decodeValidEscapes): string {
   try {
     return decodeURIComponent(text);
   } catch {
