@@ -63,6 +63,7 @@ import { TenantMeter } from './runtime/tenant-meter.js';
 import { TopicConfigs } from './runtime/topic-configs.js';
 import { localShares } from './share/share-service.js';
 import { transactionServices } from './transaction/transaction-service.js';
+import { notServingError, registeringError, stoppingError } from './not-available.js';
 
 export interface BrokerOptions {
   readonly config: BrokerConfig;
@@ -258,8 +259,7 @@ class Broker implements Role {
       status: (link) => this.#node?.mirrors?.status(link) ?? notStarted,
       cannotFollow: async (link, topics) => {
         const { mirrors } = this.#node ?? {};
-        if (mirrors === undefined)
-          throw new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker is starting. Retry the call.');
+        if (mirrors === undefined) throw notServingError();
         return mirrors.cannotFollow(link, topics);
       },
     };
@@ -564,7 +564,7 @@ class Broker implements Role {
     } catch (error) {
       // The stale epoch is the broker's. Do not pass the error on, or the producer would treat it as fatal.
       if (toBarnabasError(error).errorName !== 'STALE_BROKER_EPOCH') throw error;
-      throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is registering with the controller. Retry the call.');
+      throw registeringError();
     }
   };
 
@@ -577,11 +577,4 @@ class Broker implements Role {
     });
     this.#failure.reject(fault);
   };
-}
-
-function stoppingError(): BarnabasError {
-  return new BarnabasError(
-    'BROKER_NOT_AVAILABLE',
-    'This broker is shutting down. Refresh metadata and retry on another broker.',
-  );
 }

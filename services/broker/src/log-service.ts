@@ -3,7 +3,7 @@ import type { InvariantError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { produceOnce } from '@barnabas/api/log';
 import { acceptsRequestSeries, requestScope } from '@barnabas/metadata';
-import { BarnabasError, v1 } from '@barnabas/protocol';
+import { v1 } from '@barnabas/protocol';
 import type { Deduplicate, LogReaders, LogReads, ProduceHandler } from '@barnabas/api/log';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
@@ -14,6 +14,7 @@ import type { KeyReading } from './handlers/read-key.js';
 import { initProducerId } from './handlers/init-producer-id.js';
 import type { ProducerIds } from './handlers/init-producer-id.js';
 import type { BrokerMetrics, TimedRequest } from './runtime/metrics.js';
+import { notServingError } from './not-available.js';
 
 /** The handlers' dependencies. Available from when the broker has opened its logs until it stops. */
 export interface Serving {
@@ -28,10 +29,7 @@ export interface Serving {
 /** Throws BROKER_NOT_AVAILABLE if the broker is not serving. */
 export function whileServing(serving: Serving | undefined): Serving {
   if (serving !== undefined) return serving;
-  throw new BarnabasError(
-    'BROKER_NOT_AVAILABLE',
-    'The broker is starting or shutting down. Wait and retry, or use another broker.',
-  );
+  throw notServingError();
 }
 
 /** `serving` throws while the broker does not serve. */

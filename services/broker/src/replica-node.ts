@@ -5,7 +5,6 @@
 import { RemoteStore } from '@barnabas/log';
 import type { LogManager } from '@barnabas/log';
 import type { ImageChanges } from '@barnabas/metadata';
-import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { LogCleanup } from './cleanup/log-cleanup.js';
 import { logDirectories } from './config.js';
@@ -40,6 +39,7 @@ import { createReplicaLog, createServing } from './assembly/serving.js';
 import { createGroups, createShares, createTransactions } from './assembly/coordinators.js';
 import { sampleReplicaMetrics } from './assembly/replica-metrics.js';
 import { logManagerOptions } from './assembly/log-options.js';
+import { stoppingError } from './not-available.js';
 
 export class ReplicaNode {
   /** Locks and opens this cluster's log directory, and applies the broker's current replica assignments. */
@@ -303,11 +303,4 @@ export class ReplicaNode {
       directories: logDirectories(config),
     });
   }
-}
-
-function stoppingError(): BarnabasError {
-  return new BarnabasError(
-    'BROKER_NOT_AVAILABLE',
-    'This broker is shutting down. Refresh metadata and retry on another broker.',
-  );
 }

@@ -1,12 +1,13 @@
 /** The broker's barnabas.internal.v1.ReplicationService. Passes streams to the node once it is serving. */
 import type { InvariantError, Timers } from '@barnabas/common';
-import { BarnabasError, internal } from '@barnabas/protocol';
+import { internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { RepairHandlers } from './repair/repair-handlers.js';
 import type { LeaderSide } from './replication/leader-side.js';
 import { coalescingFollowerStream } from './replication/messages.js';
 import type { LogInspector } from './replication/log-inspector.js';
+import { notServingError } from './not-available.js';
 
 interface ServingNode {
   readonly leaderSide: LeaderSide;
@@ -23,7 +24,7 @@ export function replicationService(
   const serving = (): ServingNode => {
     const current = node();
     if (current !== undefined) return current;
-    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is starting or shutting down. Retry later.');
+    throw notServingError();
   };
   return service(
     internal.ReplicationServiceDefinition,

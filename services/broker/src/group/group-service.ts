@@ -1,6 +1,5 @@
 /** Assembles the broker's barnabas.v1.GroupService from the individual handlers. */
 import type { InvariantError } from '@barnabas/common';
-import { BarnabasError } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { ServedGroupService } from '@barnabas/api/subscribe';
@@ -16,6 +15,7 @@ import { findCoordinator } from './handlers/find-coordinator.js';
 import { classicHeartbeat, joinGroup, leaveGroup, syncGroup } from './handlers/classic-groups.js';
 import { listGroups } from './handlers/list-groups.js';
 import { describeStreamsGroups, streamsGroupHeartbeat } from './handlers/streams-groups.js';
+import { notServingError } from '../not-available.js';
 
 /** Handles members' Subscribe streams. See docs/protocols/groups.md, section 8. */
 export type SubscribeHandler = Handlers<typeof ServedGroupService>['subscribe'];
@@ -33,10 +33,7 @@ export function groupService(
   const now = (): GroupCoordinator => {
     const current = coordinator();
     if (current !== undefined) return current;
-    throw new BarnabasError(
-      'BROKER_NOT_AVAILABLE',
-      'The broker is starting or shutting down. Wait and retry, or use another broker.',
-    );
+    throw notServingError();
   };
   const handlers: Handlers<typeof ServedGroupService> = {
     subscribe,

@@ -4,6 +4,7 @@ import type { MetadataSource } from '@barnabas/metadata';
 import type { LocalLogDirs } from '@barnabas/api';
 import { BarnabasError } from '@barnabas/protocol';
 import type { Stall } from '../cleanup/partition-task.js';
+import { notServingError } from '../not-available.js';
 
 export interface LogDirsAccess {
   readonly brokerId: number;
@@ -18,8 +19,7 @@ export interface LogDirsAccess {
 export function localLogDirs({ brokerId, logs, stalls, source, isCordoned }: LogDirsAccess): LocalLogDirs {
   const requireLogManager = (): LogManager => {
     const manager = logs();
-    if (manager === undefined)
-      throw new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker is starting. Retry the call.');
+    if (manager === undefined) throw notServingError();
     return manager;
   };
   return {

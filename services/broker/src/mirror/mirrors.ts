@@ -12,8 +12,8 @@ import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { mirrorCoordinatorOf } from '@barnabas/api';
 import type { LinkStatus } from '@barnabas/api';
-import { BarnabasError, errorFromProto, errorToProto, toBarnabasError } from '@barnabas/protocol';
-import type { v1 } from '@barnabas/protocol';
+import { errorFromProto, errorToProto, toBarnabasError } from '@barnabas/protocol';
+import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 import { writeMarker } from '../transaction/complete-participants.js';
@@ -24,6 +24,7 @@ import { MirrorPartition } from './mirror-partition.js';
 import { SourceCluster } from './source-cluster.js';
 import type { OpenKafkaLink } from './source-cluster.js';
 import { promotedMirrorOf } from './reverse-mirrors.js';
+import { notServingError } from '../not-available.js';
 
 export interface MirrorsOptions {
   readonly nodeId: number;
@@ -285,7 +286,5 @@ export class Mirrors {
 }
 
 function notServing(): v1.Error {
-  return errorToProto(
-    new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker is starting or shutting down. Retry the call.'),
-  );
+  return errorToProto(notServingError());
 }

@@ -6,10 +6,11 @@ import { InvariantError, partitionDataId } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import type { PartitionLog, RepairableDisk, ScrubProgress, TopicPartition } from '@barnabas/log';
 import { MAX_SCRUB_PROBLEMS, reportedScrub, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics } from '@barnabas/metadata';
-import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
+import { toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
 import { Pacer } from '../cleanup/io-throttler.js';
+import { notServingError } from '../not-available.js';
 
 export interface ScrubbedReplica extends TopicPartition {
   readonly sizeInBytes: number;
@@ -97,7 +98,7 @@ export class DiskScrubber {
 
   #checkStarted(): void {
     if (this.#state === 'started') return;
-    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is starting or shutting down. Retry later.');
+    throw notServingError();
   }
 
   #schedule(): void {

@@ -9,6 +9,7 @@ import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import type { DiskScrubber } from './disk-scrubber.js';
+import { notServingError } from '../not-available.js';
 
 interface OpenNode {
   readonly logs: Pick<LogManager, 'repairableDisks'>;
@@ -23,7 +24,7 @@ export interface RepairHandlers {
 export function repairHandlers(node: () => OpenNode | undefined, image: () => MetadataImage): RepairHandlers {
   const requireNode = (clusterId: string): OpenNode => {
     const open = node();
-    if (open === undefined) throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is starting. Retry later.');
+    if (open === undefined) throw notServingError();
     if (clusterId === image().clusterId) return open;
     throw new BarnabasError(
       'INCONSISTENT_CLUSTER_ID',

@@ -17,6 +17,7 @@ import type { LeaderSessionOptions } from './leader-session.js';
 import { response } from './messages.js';
 import type { FollowerStream } from './messages.js';
 import { ServedPartition } from './served-partition.js';
+import { notServingError } from '../not-available.js';
 
 export interface LeaderSideOptions extends LeaderSessionOptions {
   readonly nodeId: number;
@@ -49,7 +50,7 @@ export class LeaderSide {
   replicate(stream: FollowerStream): void {
     if (this.#stopped) {
       stream.handle({ onMessage() {}, onClose() {} });
-      stream.end(stoppingError());
+      stream.end(notServingError());
       return;
     }
     new ServedStream(stream, this.options, this.#streams, (hello, accepted) => this.#accept(hello, accepted));
@@ -73,7 +74,7 @@ export class LeaderSide {
 
   stop(): void {
     this.#stopped = true;
-    for (const end of [...this.#streams]) end(stoppingError());
+    for (const end of [...this.#streams]) end(notServingError());
     this.options.throttle.stop();
   }
 
@@ -175,7 +176,7 @@ class ServedStream {
       throw new BarnabasError('INVALID_REQUEST', 'A replication stream must have only one hello');
     const { nodeId: leaderId, brokerEpoch } = this.options;
     const leaderBrokerEpoch = brokerEpoch();
-    if (leaderBrokerEpoch === undefined) throw stoppingError();
+    if (leaderBrokerEpoch === undefined) throw notServingError();
     this.accept(hello, this.#end);
     const follower = { brokerId: hello.followerId, brokerEpoch: hello.followerEpoch };
     this.#session = new LeaderSession(this.options, follower, (message) => this.#write(message));
@@ -222,8 +223,4 @@ function stale({ followerId, followerEpoch, session }: internal.FollowerHello): 
     `Stale broker epoch ${followerEpoch} or session ${session}: broker ${followerId} has since registered or connected again`,
     { followerId, followerEpoch, session },
   );
-}
-
-function stoppingError(): BarnabasError {
-  return new BarnabasError('BROKER_NOT_AVAILABLE', 'This broker is starting or shutting down. Retry later.');
 }

@@ -21,6 +21,7 @@ import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { metadataRolledBack, RestoreDetector } from './restore-detector.js';
 import type { PreviousRun } from './restore-detector.js';
+import { registeringError } from '../not-available.js';
 
 /**
  * Confirms leadership. Returns undefined if the controller has responded recently, which guarantees that no other
@@ -124,7 +125,7 @@ export class BrokerLifecycle {
   /** The current broker epoch. Throws BROKER_NOT_AVAILABLE while the broker is not registered. */
   get brokerEpoch(): number {
     if (this.#brokerEpoch !== undefined) return this.#brokerEpoch;
-    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is registering with the controller. Retry the call.');
+    throw registeringError();
   }
 
   /** Whether heartbeats have been failing for so long that the broker may have been fenced without knowing it. */

@@ -10,7 +10,7 @@
  */
 import type { Clock, Logger, Timers } from '@barnabas/common';
 import type { LogManager, LogSummary, PartitionLog } from '@barnabas/log';
-import { BarnabasError } from '@barnabas/protocol';
+import type { BarnabasError } from '@barnabas/protocol';
 import { ReplicaManager, replicaErrors } from '../core/index.js';
 import type {
   AssignmentChange,
@@ -39,6 +39,7 @@ import type { InboundBatches, ReplicationPort } from './replication-port.js';
 import type { StrayLogs } from './stray-logs.js';
 import type { TopicConfigs } from './topic-configs.js';
 import { ReplicaEventLoop } from './replica-event-loop.js';
+import { stoppingError } from '../not-available.js';
 
 export type { ProduceToken, ReplicaPartition } from './replica-partition.js';
 
@@ -162,7 +163,7 @@ export class ReplicaDriver {
 
   produce(partition: ReplicaPartition, input: ProduceInput<ProduceToken>): void {
     if (this.#eventLoop.isStopped || this.#rejecting)
-      return input.token.answer({ kind: 'refused', error: notServing() });
+      return input.token.answer({ kind: 'refused', error: stoppingError() });
     const diskError = partition.isLeader
       ? (this.options.hungDisks?.errorFor(partition) ??
         this.options.diskSpace?.writeError(partition, input.batches.length, input.origin))
@@ -232,7 +233,7 @@ export class ReplicaDriver {
 
   #whenOpen(partition: ReplicaPartition, rejection: BarnabasError | undefined): Promise<PartitionLog> {
     // A log opened after the driver has stopped is never reported to the core, whose offsets would then be invalid.
-    if (this.#eventLoop.isStopped) return Promise.reject(notServing());
+    if (this.#eventLoop.isStopped) return Promise.reject(stoppingError());
     if (rejection !== undefined) return Promise.reject(rejection);
     const log = this.openedLog(partition);
     if (log !== undefined) return Promise.resolve(log);
@@ -271,7 +272,7 @@ export class ReplicaDriver {
   /** Stops handling events. Appended data stays with the log manager, which its owner closes. */
   async stop(): Promise<void> {
     this.#eventLoop.end();
-    const error = notServing();
+    const error = stoppingError();
     this.#logs.rejectAll(error);
     this.#listeners.allUnavailable(error);
     await this.#logs.settled();
@@ -357,8 +358,4 @@ export class ReplicaDriver {
     const isTransient = TRANSIENT_FAILURES.has(error.facts?.['kind']);
     this.#eventLoop.take({ type: 'logFailed', partition, reason: error.message, corrupt, lost, isTransient });
   }
-}
-
-function notServing(): BarnabasError {
-  return new BarnabasError('BROKER_NOT_AVAILABLE', 'The broker is shutting down. Request metadata from another node.');
 }

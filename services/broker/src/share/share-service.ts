@@ -15,6 +15,7 @@ import { DISCARD_POSITION, topicIdOf } from './core/index.js';
 import type { GroupState, ShareGroup, SharePartition, ShareSettings } from './core/index.js';
 import type { ShareCoordinator } from './share-coordinator.js';
 import { ShareSession } from './share-session.js';
+import { notServingError } from '../not-available.js';
 
 export interface ShareServiceParts {
   /** Undefined before the broker serves, and once it stops. */
@@ -30,10 +31,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
   const now = (): ShareCoordinator => {
     const coordinator = parts.coordinator();
     if (coordinator !== undefined) return coordinator;
-    throw new BarnabasError(
-      'BROKER_NOT_AVAILABLE',
-      'The broker is starting or shutting down. Wait and retry, or use another broker.',
-    );
+    throw notServingError();
   };
   return {
     shareConsume: (stream, context) => void new ShareSession(stream, context, { ...parts, coordinator: now() }),

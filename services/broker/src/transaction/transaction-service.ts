@@ -33,6 +33,7 @@ import {
 } from './transaction-coordinator.js';
 import type { TransactionCoordinator } from './transaction-coordinator.js';
 import type { TransactionGate } from './transaction-verifier.js';
+import { notServingError } from '../not-available.js';
 
 /** The handlers' dependencies. Available from when the broker has opened its logs until it stops. */
 export interface Transactions {
@@ -58,10 +59,7 @@ export function transactionServices(
   const now = (): Transactions => {
     const current = transactions();
     if (current !== undefined) return current;
-    throw new BarnabasError(
-      'BROKER_NOT_AVAILABLE',
-      'The broker is starting or shutting down. Wait and retry, or use another broker.',
-    );
+    throw notServingError();
   };
   const clients: Handlers<typeof v1.TransactionServiceDefinition> = {
     ...transact,
