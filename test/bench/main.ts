@@ -16,7 +16,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { chosen } from '../support/suite-helpers.js';
+import { chosen, endWith } from '../support/suite-helpers.js';
 import { benchConditions } from './conditional-append-benchmarks.js';
 import { benchController } from './controller-benchmarks.js';
 import { benchCores } from './cores-benchmarks.js';
@@ -101,6 +101,4 @@ async function main(): Promise<number> {
   return values.check === true && rows.missesGoals ? 1 : 0;
 }
 
-void main().then((code) => {
-  process.exitCode = code;
-});
+endWith(main);

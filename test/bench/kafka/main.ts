@@ -14,6 +14,7 @@ import { parseArgs } from 'node:util';
 import { CASES } from './cases.js';
 import { installPeers } from './external-dependencies.js';
 import { Results } from './results.js';
+import { endWith } from '../../support/suite-helpers.js';
 
 async function main(): Promise<number> {
   const { values } = parseArgs({
@@ -50,10 +51,4 @@ async function main(): Promise<number> {
   return results.failures.length === 0 ? 0 : 1;
 }
 
-main().then(
-  (code) => process.exit(code),
-  (error: unknown) => {
-    console.error(error instanceof Error ? error.message : error);
-    process.exit(2);
-  },
-);
+endWith(main);

@@ -15,6 +15,7 @@ import { repository } from '../../support/node-process.js';
 import { median } from '../measure.js';
 import { startBarnabas, startChain, startNats } from './servers.js';
 import type { Servers } from './servers.js';
+import { endWith } from '../../support/suite-helpers.js';
 
 const run = promisify(execFile);
 const NATS_SERVER = 'github.com/nats-io/nats-server/v2@v2.15.3';
@@ -113,7 +114,4 @@ async function main(): Promise<void> {
     await compare(Number(replicas), values.loads.split(','), Number(values.rounds), values.bare);
 }
 
-main().catch((error: unknown) => {
-  console.error(error);
-  process.exitCode = 1;
-});
+endWith(main);

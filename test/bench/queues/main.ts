@@ -18,6 +18,7 @@ import { MIN_MESSAGE_BYTES, measure } from './load.js';
 import type { Figures } from './load.js';
 import { RabbitMq, rabbitUnavailableReason } from './rabbitmq.js';
 import type { Subject } from './system-under-test.js';
+import { endWith } from '../../support/suite-helpers.js';
 
 async function main(): Promise<number> {
   const { values } = parseArgs({
@@ -82,10 +83,4 @@ async function compare(
   console.log(`| ${load.consumers} | ratio | ${(ours / theirs).toFixed(2)} | | |`);
 }
 
-main().then(
-  (code) => process.exit(code),
-  (error: unknown) => {
-    console.error(error);
-    process.exit(1);
-  },
-);
+endWith(main);

@@ -15,6 +15,7 @@ import { measureKafka } from './kafka.js';
 import { measureRestore } from './restore.js';
 import { KINDS, measure } from './workloads.js';
 import type { Kind } from './workloads.js';
+import { endWith } from '../../support/suite-helpers.js';
 
 const { values } = parseArgs({
   options: {
@@ -75,10 +76,4 @@ async function main(): Promise<void> {
   }
 }
 
-void main().then(
-  () => process.exit(0),
-  (error: unknown) => {
-    console.error(error);
-    process.exit(1);
-  },
-);
+endWith(main);

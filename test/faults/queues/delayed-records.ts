@@ -15,6 +15,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { Server } from '../../support/server.js';
+import { endWith } from '../../support/suite-helpers.js';
 
 const QUEUE = 'reminders';
 const PLAIN = 'plain';
@@ -138,4 +139,4 @@ async function main(): Promise<number> {
   return 0;
 }
 
-void main().then((code) => process.exit(code));
+endWith(main);

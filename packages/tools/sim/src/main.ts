@@ -103,6 +103,8 @@ async function main(argv: readonly string[]): Promise<number> {
   return passed ? 0 : 1;
 }
 
+// Node.js would exit with status 0 if a run waits for a promise that nothing can settle.
+process.exitCode = 1;
 main(process.argv.slice(2)).then(
   (code) => {
     process.exitCode = code;
