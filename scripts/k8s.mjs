@@ -121,7 +121,9 @@ const stale = [];
 for (const [file, mode] of Object.entries(manifestModes)) {
   const result = template('barnabas', '--no-hooks', '--set', `mode=${mode}`);
   if (result.status !== 0) fail(result.stderr);
-  const text = `# Rendered from k8s/chart by node scripts/k8s.mjs (mode=${mode}, namespace barnabas); change it there.\n${result.stdout}`;
+  // Helm 4 keeps the blank lines at the end of a document, which Helm 3 removes.
+  const documents = result.stdout.replace(/\n+(?=\n---\n)/g, '');
+  const text = `# Rendered from k8s/chart by node scripts/k8s.mjs (mode=${mode}, namespace barnabas); change it there.\n${documents}`;
   const target = path.join(root, 'k8s', 'manifests', file);
   if (!check) fs.writeFileSync(target, text);
   else if (!fs.existsSync(target) || fs.readFileSync(target, 'utf8') !== text) stale.push(file);

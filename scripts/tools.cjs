@@ -30,7 +30,7 @@ const TOOLS = {
   },
   grpcurl: { conda: 'grpcurl', go: 'github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.4' },
   haproxy: { debian: 'haproxy' },
-  helm: { probe: onPath('"${HELM:-helm}"'), conda: 'kubernetes-helm=3.19.0', go: 'helm.sh/helm/v3/cmd/helm@v3.22.0' },
+  helm: { probe: onPath('"${HELM:-helm}"'), conda: 'kubernetes-helm=4.2.0', go: 'helm.sh/helm/v3/cmd/helm@v3.22.0' },
   java: { probe: onPath('java', 'javac'), debian: 'default-jdk-headless' },
   jq: { debian: 'jq' },
   kerberos: {
