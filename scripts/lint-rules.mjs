@@ -19,6 +19,7 @@ const SHARED_FUNCTIONS = {
   resolvePointer: '@barnabas/schemas/json-pointer',
   sleep: '@barnabas/common or node:timers/promises',
   sleepUnlessAborted: '@barnabas/common/system',
+  sortKeys: '@barnabas/common',
   splitList: '@barnabas/common',
 };
 

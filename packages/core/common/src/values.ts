@@ -11,6 +11,17 @@ export function ownProperty(value: unknown, name: string): unknown {
   return exists ? (value as Readonly<Record<string, unknown>>)[name] : undefined;
 }
 
+/** Copies a value with the keys sorted at every depth, so that equal values serialize alike. Only maps are sorted. */
+export function sortKeys(
+  value: unknown,
+  isMap: (value: unknown) => value is Readonly<Record<string, unknown>>,
+): unknown {
+  if (Array.isArray(value)) return value.map((item) => sortKeys(item, isMap));
+  if (!isMap(value)) return value;
+  const names = Object.keys(value).sort();
+  return Object.fromEntries(names.map((name) => [name, sortKeys(value[name], isMap)]));
+}
+
 /** Whether two lists have identical items in the same order. */
 export function isSameList<Item>(one: readonly Item[], other: readonly Item[]): boolean {
   return one.length === other.length && one.every((item, index) => item === other[index]);

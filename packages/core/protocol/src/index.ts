@@ -43,6 +43,7 @@ export { BatchBudget } from './record-batch/batch-budget.js';
 export { BatchBuilder } from './record-batch/builder.js';
 export { checkRecords } from './record-batch/check-records.js';
 export { consumedRecords } from './record-batch/consumed-records.js';
+export { recordContentSize } from './record-batch/content-size.js';
 export {
   checksumIn,
   countRecords,

@@ -1,4 +1,5 @@
 /** Shared code for operators and functions: operand type conversion, NULL handling and value ordering. */
+import { sortKeys } from '@barnabas/common';
 import { SqlError } from '../errors.js';
 import { cast, convert, isLossless, isStructOrMap, toJson } from '../values/convert.js';
 import { commonType, isLocal, JSON_TYPE, NULL, typeText, VARCHAR } from '../values/types.js';
@@ -126,14 +127,7 @@ export function keyOfValue(value: unknown): string {
 }
 
 const isNumber = (value: unknown): boolean => typeof value === 'number' || typeof value === 'bigint';
-const textOfObject = (value: object): string => cast(sortKeys(value), JSON_TYPE, VARCHAR) as string;
-
-function sortKeys(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(sortKeys);
-  if (!isStructOrMap(value)) return value;
-  const names = Object.keys(value).sort();
-  return Object.fromEntries(names.map((name) => [name, sortKeys(value[name])]));
-}
+const textOfObject = (value: object): string => cast(sortKeys(value, isStructOrMap), JSON_TYPE, VARCHAR) as string;
 
 /** Coerces all operands to their common type. */
 export function unified(given: readonly Compiled[], at: number): readonly Compiled[] {

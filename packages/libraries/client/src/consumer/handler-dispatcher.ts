@@ -12,6 +12,7 @@
  *        a handler that never finishes blocks only its own slot
  */
 import type { Logger } from '@barnabas/common';
+import { recordContentSize } from '@barnabas/protocol';
 import type { ConsumerRecord } from '../records.js';
 import { checkHandlerResult } from '../handler-result.js';
 import { inProcessSpan } from '../trace-context.js';
@@ -149,7 +150,12 @@ export class HandlerRun {
         const mustWait = work.isBusy(name);
         const fullRecord: ConsumerRecord = { topic, partition, ...(mustWait ? copyOf(record) : record) };
         this.#push(
-          work.add(position, name, recordTask(eachRecord, fullRecord, assigned), mustWait ? sizeOf(record) : 0),
+          work.add(
+            position,
+            name,
+            recordTask(eachRecord, fullRecord, assigned),
+            mustWait ? recordContentSize(record) : 0,
+          ),
         );
         position = { offset: record.offset + 1, leaderEpoch: batch.leaderEpoch };
       }
@@ -252,9 +258,4 @@ function copyOf(record: BatchRecord): BatchRecord {
   const copy = (bytes: Uint8Array | null): Buffer | null => (bytes instanceof Uint8Array ? Buffer.from(bytes) : bytes);
   const headers = record.headers.map(({ key, value }) => ({ key, value: copy(value) }));
   return { ...record, key: copy(record.key), value: copy(record.value), headers };
-}
-
-function sizeOf({ key, value, headers }: BatchRecord): number {
-  const headerBytes = headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), 0);
-  return (key?.length ?? 0) + (value?.length ?? 0) + headerBytes;
 }

@@ -4,6 +4,7 @@
  * partition has exactly one key.
  */
 import type { BarnabasClient, ProducerRecord } from '@barnabas/client';
+import { sortKeys } from '@barnabas/common';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import type { SourcePosition } from '../api.js';
 import { isStructOrMap } from '../data/schema.js';
@@ -16,14 +17,7 @@ export interface SourceOffset {
 
 /** Returns the string that identifies a source partition. */
 export function partitionId(partition: SourcePosition): string {
-  return stringifyJson(sortKeys(partition));
-}
-
-function sortKeys(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(sortKeys);
-  if (!isStructOrMap(value)) return value;
-  const names = Object.keys(value).sort();
-  return Object.fromEntries(names.map((name) => [name, sortKeys(value[name])]));
+  return stringifyJson(sortKeys(partition, isStructOrMap));
 }
 
 /** Builds an offset record. A null `offset` deletes the offset. */

@@ -1,4 +1,5 @@
 /** The chain of transforms that a connector's configuration describes: `transforms.ALIAS.…` and `predicates.ALIAS.…`. */
+import { messageOf } from '@barnabas/common';
 import type { ConfigKey, ConnectorConfig } from '../api.js';
 import { checkKeys, ConfigReader, parseValue, withPrefix } from '../config/keys.js';
 import {
@@ -126,7 +127,7 @@ function checkPart<Made>(group: string, { alias, className, kind, config }: Part
     kind.make(new ConfigReader(kind.keys, config), config);
     return [];
   } catch (error) {
-    return [[prefixedKey('type'), className, error instanceof Error ? error.message : String(error)]];
+    return [[prefixedKey('type'), className, messageOf(error)]];
   }
 }
 

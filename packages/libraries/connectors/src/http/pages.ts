@@ -1,5 +1,6 @@
 /** Extracts records from a JSON response and separates new ones from those already read. Pure. */
 import { createHash } from 'node:crypto';
+import { ownProperty } from '@barnabas/common';
 import { timeOfField } from '@barnabas/connect';
 import { toJson } from '../shared/json.js';
 
@@ -8,13 +9,7 @@ export function at(value: unknown, path: string): unknown {
   return path
     .split('.')
     .filter((name) => name !== '')
-    .reduce<unknown>(
-      (inner, name) =>
-        typeof inner === 'object' && inner !== null && Object.hasOwn(inner, name)
-          ? (inner as Readonly<Record<string, unknown>>)[name]
-          : undefined,
-      value,
-    );
+    .reduce<unknown>(ownProperty, value);
 }
 
 /** Returns an array's elements. Any other value is one record, and a null or missing value yields none. */

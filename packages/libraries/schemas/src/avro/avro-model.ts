@@ -158,7 +158,7 @@ class Reader {
       const key = type === 'array' ? 'items' : 'values';
       if (json[key] === undefined) throw new Error(`${type === 'array' ? 'an array' : 'a map'} requires "${key}"`);
       const inner = this.read(json[key], namespace);
-      const canonical = sortKeys({ ...json, [key]: inner.canonical });
+      const canonical = sortMembers({ ...json, [key]: inner.canonical });
       return {
         type: type === 'array' ? { kind: type, items: inner.type } : { kind: type, values: inner.type },
         canonical,
@@ -168,7 +168,7 @@ class Reader {
     if (Object.keys(json).length === 1) return known;
     return {
       type: { ...known.type, ...logical(json), ...logicalTypeOf(json) },
-      canonical: sortKeys({ ...json, type: known.canonical }),
+      canonical: sortMembers({ ...json, type: known.canonical }),
     };
   }
 
@@ -212,7 +212,7 @@ class Reader {
       if (typeof size !== 'number' || !Number.isInteger(size) || size < 0) {
         throw new Error(`${name} requires a non-negative integer "size"`);
       }
-      return this.#remember({ kind, name, aliases, size, ...logicalTypeOf(json) }, sortKeys(written));
+      return this.#remember({ kind, name, aliases, size, ...logicalTypeOf(json) }, sortMembers(written));
     }
     if (kind === 'enum') {
       const symbols = namesOf(json['symbols'], `the symbols of ${name}`, true);
@@ -225,7 +225,7 @@ class Reader {
       }
       return this.#remember(
         { kind, name, aliases, symbols, hasDefault: fallback !== undefined, default: fallback },
-        sortKeys(written),
+        sortMembers(written),
       );
     }
     const record: AvroRecord = { kind: 'record', name, aliases, fields: [] };
@@ -234,7 +234,7 @@ class Reader {
     if (!Array.isArray(fields)) throw new Error(`record ${name} requires a "fields" array`);
     const names = new Set<string>();
     const canonical = fields.map((field: unknown) => this.#field(record, names, field, namespace));
-    return { type: record, canonical: sortKeys({ ...written, fields: canonical }) };
+    return { type: record, canonical: sortMembers({ ...written, fields: canonical }) };
   }
 
   #remember(type: AvroType & Named, canonical: unknown): Read {
@@ -267,7 +267,7 @@ class Reader {
     const aliases = namesOf(json['aliases'], `the aliases of ${place}`);
     record.fields.push({ name, aliases, type, hasDefault: fallback !== undefined, default: fallback });
     const others = Object.fromEntries(Object.entries(json).filter(([key]) => !FIELD_ATTRIBUTES.has(key)));
-    return sortKeys({
+    return sortMembers({
       ...others,
       name,
       type: canonical,
@@ -382,7 +382,7 @@ function namesOf(value: unknown, what: string, isNeeded = false): readonly strin
 }
 
 /** Sorts an object's members by name. */
-function sortKeys(value: JsonObject): JsonObject {
+function sortMembers(value: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(value).toSorted(([one], [other]) => (one < other ? -1 : 1)));
 }
 

@@ -2,7 +2,7 @@
  * Key lookups for a log whose topic has key.index.enable. Combines the index (key-index.ts) with the cache of last
  * offsets for conditions (known-keys.ts), and verifies the keys of the records that the index points to.
  */
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, recordContentSize } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
 import type { PlannedBatch } from '../append/append-plan.js';
 import { KeyIndex } from './key-index.js';
@@ -111,7 +111,7 @@ export class LogKeys {
         for (const record of found.records) {
           if (record.offset < at) continue;
           records.push(record);
-          bytes += sizeOf(record);
+          bytes += recordContentSize(record);
           at = record.offset + 1;
           if (records.length >= maxRecords || bytes >= maxBytes) return { records, nextOffset: at };
         }
@@ -162,10 +162,4 @@ export class LogKeys {
 
 function isKey(record: StoredRecord, key: Uint8Array): boolean {
   return record.key !== null && Buffer.compare(record.key, key) === 0;
-}
-
-function sizeOf({ key, value, headers }: StoredRecord): number {
-  let bytes = (key?.length ?? 0) + (value?.length ?? 0);
-  for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0);
-  return bytes;
 }

@@ -6,7 +6,7 @@
  * INVALID_REQUEST (no entries, too many entries or records, a negative timeout) or RECORD_LIST_TOO_LARGE.
  */
 import type { Steps } from '@barnabas/common';
-import { BarnabasError, REQUEST_LIMITS, toStoredHeader, v1 } from '@barnabas/protocol';
+import { BarnabasError, recordContentSize, REQUEST_LIMITS, toStoredHeader, v1 } from '@barnabas/protocol';
 import type { Record, RecordHeader } from '@barnabas/protocol';
 import type { WriteCondition } from './write-port.js';
 
@@ -67,7 +67,7 @@ export function payloadBytes(entry: Pick<v1.ProduceEntry, 'payload'>): number {
       return payload.batch.length;
     case 'records': {
       let bytes = 0;
-      for (const record of payload.records.records) bytes += recordBytes(record);
+      for (const record of payload.records.records) bytes += recordContentSize(record);
       return bytes;
     }
     case 'conditional': {
@@ -83,12 +83,6 @@ export function payloadBytes(entry: Pick<v1.ProduceEntry, 'payload'>): number {
 /** The entry's approximate memory footprint, which is charged to budgets. */
 export function entryWeight(entry: v1.ProduceEntry): number {
   return payloadBytes(entry) + recordsOf(entry).length * RECORD_OVERHEAD_BYTES;
-}
-
-function recordBytes({ key, value, headers }: v1.Record): number {
-  let bytes = (key?.length ?? 0) + (value?.length ?? 0);
-  for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0);
-  return bytes;
 }
 
 // --- conditions ---
