@@ -1,12 +1,18 @@
 // The static checks. `npm run check` runs all of them, and `npm run check -- NAME ...` runs the named ones.
-// A failed check does not stop the others.
+// `--file=PATH`, which may be repeated, limits the linter to those files. A failed check does not stop the others.
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 import { compiler } from './compiler.mjs';
+import { requireTools } from './tools.cjs';
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const bin = (name) => path.join(root, 'node_modules', '.bin', name);
+const { values, positionals: selected } = parseArgs({
+  options: { file: { type: 'string', multiple: true, default: [] } },
+  allowPositionals: true,
+});
 
 const checks = {
   types: ['the tests compile against the packages', process.execPath, compiler, '-b'],
@@ -15,6 +21,8 @@ const checks = {
     bin('oxlint'),
     '--type-aware',
     '--report-unused-disable-directives-severity=error',
+    // The linter ignores some files, such as generated ones.
+    ...(values.file.length > 0 ? ['--no-error-on-unmatched-pattern', '--', ...values.file] : []),
   ],
   imports: [
     'the import table of docs/architecture.md',
@@ -53,6 +61,7 @@ const checks = {
     'scripts/commands.mjs',
   ],
   k8s: ['the chart renders, and k8s/manifests matches its output', process.execPath, 'scripts/k8s.mjs', '--check'],
+  workflow: ['the GitHub workflow is valid', 'actionlint'],
   manifest: [
     'the root package has the dependencies of all workspaces',
     process.execPath,
@@ -68,7 +77,6 @@ const checks = {
   lockfile: ['package-lock.json names no registry host', process.execPath, 'scripts/lockfile.mjs'],
 };
 
-const selected = process.argv.slice(2);
 const unknown = selected.filter((name) => !(name in checks));
 if (unknown.length > 0) {
   console.error(`Unknown check: ${unknown.join(', ')}. Available checks: ${Object.keys(checks).join(', ')}`);
@@ -78,6 +86,7 @@ if (unknown.length > 0) {
 const failed = [];
 for (const name of selected.length > 0 ? selected : Object.keys(checks)) {
   const [description, command, ...args] = checks[name];
+  if (name === 'workflow') requireTools(command);
   const started = Date.now();
   const result = spawnSync(command, args, {
     cwd: root,

@@ -101,7 +101,10 @@ export const suites = {
 
 const JAVA = ['java', 'maven'];
 
-/** The tools of tools.cjs that a suite always needs. Its program requires those that depend on its options. */
+/**
+ * The tools of tools.cjs that a suite always needs. Its program requires those that depend on its options.
+ * @type {Record<string, string[]>}
+ */
 export const toolsOf = {
   snippets: ['namespaces', 'python', 'go'],
   packages: ['git'],

@@ -11,6 +11,7 @@ const onPath = (...programs) => programs.map((program) => `command -v ${program}
  * The other fields are sources: Debian packages, a conda-forge package, and a Go package.
  */
 const TOOLS = {
+  actionlint: { conda: 'actionlint', go: 'github.com/rhysd/actionlint/cmd/actionlint@v1.7.7' },
   cc: { probe: onPath('gcc', 'g++', 'make'), debian: 'build-essential' },
   chromium: {
     probe: 'command -v "${CHROMIUM:-chromium}" || command -v chromium-browser || command -v google-chrome',

@@ -1,6 +1,6 @@
 /** A suite cannot pass by doing nothing. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { repository } from './node-process.js';
@@ -13,9 +13,9 @@ const onLinux = process.platform === 'linux' ? test : test.skip;
 test('CI has a step for every suite except the benchmarks and the one that needs a Kubernetes cluster', () => {
   const [list = ''] = execFileSync(process.execPath, ['scripts/suite.mjs'], options).split('\nBenchmarks');
   const names = list.match(/(?<=^ {2})\S+/gm) ?? [];
-  const script = readFileSync(path.join(repository, '.ci', 'run'), 'utf8');
-  const steps = script.match(/^step .*|^for name in [^;]*/gm) ?? [];
-  const words = new Set(steps.flatMap((step) => step.split(/\s+/)));
+  const words = new Set(
+    execFileSync(process.execPath, ['scripts/ci/main.mjs', '--list', '--all'], options).split(/\s+/),
+  );
   expect(names.filter((name) => !words.has(name))).toEqual(['k8s:cluster']);
 });
 
