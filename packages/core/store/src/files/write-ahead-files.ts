@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { copyFile, link, mayBlockOn, readdir, rm, stat, utimes } from '@barnabas/common/disk-io';
+import { copyFile, mayBlockOn, readdir, rm, stat, utimes } from '@barnabas/common/disk-io';
 import { syncPath } from '@barnabas/common/file-sync';
 import { codeOf } from './level-errors.js';
 import { isValueFile } from '../layers/3-value-files/names.js';
@@ -29,7 +29,7 @@ export async function newestLogFile(location: string): Promise<string | undefine
 /** Files that no longer change once the database has newer ones of their kind. */
 const isTable = (name: string): boolean => /\.(ldb|sst)$/.test(name) || isValueFile(name);
 /** Files that a database recreates when it is opened. */
-const isOwn = (name: string): boolean => name === 'LOCK' || name === 'LOG' || name === 'LOG.old';
+export const isOwn = (name: string): boolean => name === 'LOCK' || name === 'LOG' || name === 'LOG.old';
 
 /**
  * Updates `to` with a database's files, syncs them, and returns the bytes copied. Finished tables already in `to` are
@@ -104,40 +104,6 @@ async function fileAt(path: string): Promise<{ readonly size: number; readonly c
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined;
     throw error;
-  }
-}
-
-/** Copies a database's files, using hard links for finished tables if the file system allows it. */
-export async function copyDatabase(from: string, to: string): Promise<void> {
-  const names = await readdir(from);
-  const rank = (name: string): number =>
-    isValueFile(name) ? 0 : name === 'CURRENT' ? 1 : name.startsWith('MANIFEST') ? 2 : 3;
-  // Copy CURRENT and MANIFEST before the files that they name, so that a file removed by a running owner makes the copy
-  // fail instead of being omitted. Copy value files before the pointers to them, and any new ones afterwards.
-  const sorted = names.sort((a, b) => rank(a) - rank(b));
-  await copyFiles(from, to, sorted);
-  const copied = new Set(names);
-  await copyFiles(
-    from,
-    to,
-    (await readdir(from)).filter((name) => isValueFile(name) && !copied.has(name)),
-  );
-}
-
-async function copyFiles(from: string, to: string, names: readonly string[]): Promise<void> {
-  for (const name of names) {
-    if (isOwn(name)) continue;
-    if (isTable(name)) await linkOrCopy(join(from, name), join(to, name));
-    else await copyFile(join(from, name), join(to, name), constants.COPYFILE_FICLONE);
-  }
-}
-
-async function linkOrCopy(from: string, to: string): Promise<void> {
-  try {
-    await link(from, to);
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') throw error;
-    await copyFile(from, to, constants.COPYFILE_FICLONE);
   }
 }
 

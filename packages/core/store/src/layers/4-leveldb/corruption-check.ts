@@ -135,6 +135,14 @@ export async function* checkDatabaseFiles(
   }
 }
 
+/** The numbers of the tables that the readable part of the MANIFEST lists. */
+export async function listedTables(location: string): Promise<ReadonlySet<number>> {
+  const manifest = manifestNamedBy((await readIfExists(join(location, 'CURRENT'))) ?? Buffer.alloc(0));
+  const changes = manifest === undefined ? undefined : await readIfExists(join(location, manifest));
+  const { records } = readLog(changes ?? Buffer.alloc(0));
+  return new Set(filesOf(records.map(({ bytes }) => bytes))?.tables.keys());
+}
+
 function manifestNamedBy(current: Buffer): string | undefined {
   return /^(MANIFEST-\d+)\n$/.exec(current.toString('latin1'))?.[1];
 }

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { mkdir, mkdtemp, onDisk, readdir, readFile, rename, rm, spaceOf, stat, statfs } from '@barnabas/common/disk-io';
 import { Level } from './leveldb-class.js';
+import { copyDatabase } from './copy-database.js';
 import { awaitsDatabase, undoTornManifest, verifyIntegrity } from './corruption-check.js';
 import { StoreError } from '../../errors.js';
 import { DiskJournalFiles } from '../2-journal/disk-journal-files.js';
@@ -22,13 +23,7 @@ import type {
   StateStoreFactory,
 } from '../../types.js';
 import { DiskValueFiles } from '../3-value-files/disk-value-files.js';
-import {
-  copyDatabase,
-  fingerprintOfDatabase,
-  sizeOfDatabase,
-  syncFile,
-  updateCopy,
-} from '../../files/write-ahead-files.js';
+import { fingerprintOfDatabase, sizeOfDatabase, syncFile, updateCopy } from '../../files/write-ahead-files.js';
 
 const MIB = 1024 * 1024;
 

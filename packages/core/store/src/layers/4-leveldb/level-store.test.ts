@@ -96,6 +96,21 @@ describe('LevelStore', () => {
     await store.close();
   });
 
+  it('a snapshot does not overwrite a table that the running store has not finished', async () => {
+    const location = join(root, 'a');
+    const store = await levelStoreFactory.open(location);
+    await store.write([put('a', '1')], { sync: true });
+    // The snapshot's recovery writes a table, under a number that the running store would also use next.
+    for (let number = 4; number < 10; number++) await writeFile(join(location, `00000${number}.ldb`), 'unfinished');
+    const before = await contents(location);
+    const snapshot = await levelStoreFactory.openReadOnly(location);
+    expect(String(await snapshot.get(Buffer.from('a')))).toBe('1');
+    await snapshot.close();
+    const after = await contents(location);
+    await store.close();
+    expect(after).toEqual(before);
+  });
+
   it('recovery drops a partially written last write as a whole', async () => {
     const location = join(root, 'a');
     const store = await levelStoreFactory.open(location);
