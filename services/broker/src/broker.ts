@@ -17,9 +17,16 @@ import { ClusterClock, DestructionRule, deferred } from '@barnabas/common';
 import { openLogDisks } from '@barnabas/log';
 import { LogReaders } from '@barnabas/api/log';
 import { configuredBroker } from '@barnabas/metadata';
-import type { MetadataSource } from '@barnabas/metadata';
+import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
 import { ControllerClient, ControllerDirectory, MetadataFollower, PeerSurvey } from '@barnabas/metadata/follower';
-import { adminForwarder, createMetadataService, delegationTokens, historyService, telemetry } from '@barnabas/api';
+import {
+  adminForwarder,
+  createMetadataService,
+  delegationTokens,
+  historyService,
+  requireMetadata,
+  telemetry,
+} from '@barnabas/api';
 import type { LocalLinks, MetadataService } from '@barnabas/api';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -313,7 +320,28 @@ class Broker implements Role {
       }),
       telemetry({ source, clock, metrics }),
       historyService({ source, connector, interBrokerListener, history: this.#history }),
-    ].map((registration) => orderCoordinatorWrites(registration, { clock, nodeId, source }));
+    ].map((registration) => this.#requireMetadata(orderCoordinatorWrites(registration, { clock, nodeId, source })));
+  }
+
+  /** Guards the calls that this broker routes as a gateway does. Its own partitions' calls wait for `#isServing`. */
+  #requireMetadata(registration: ServiceRegistration): ServiceRegistration {
+    const source = this.#follower;
+    // The first image may come from a controller that is replaying its log. One with this registration cannot.
+    const isCurrent = ({ brokers }: MetadataImage): boolean =>
+      brokers.get(this.options.config['node.id'])?.incarnationId === this.#lifecycle.incarnationId;
+    switch (registration.definition.fullName) {
+      case v1.TransactionServiceDefinition.fullName:
+        return requireMetadata(registration, { source, isCurrent, methods: Object.keys(this.#transact.handlers) });
+      case v1.GroupServiceDefinition.fullName:
+        return requireMetadata(registration, { source, methods: ['subscribe'] });
+      case v1.ShareServiceDefinition.fullName:
+        // Other nodes forward these calls, and must be able to look for the new coordinator at once.
+        return requireMetadata(registration, { source, maxWaitMs: 0 });
+      case v1.SchemaServiceDefinition.fullName:
+        return requireMetadata(registration, { source });
+      default:
+        return registration;
+    }
   }
 
   #requireServing(): Serving {

@@ -144,7 +144,12 @@ class ControllerRole implements Role {
       { clock: options.environment.clock, nodeId: options.config['node.id'] },
       ADMIN_WRITES,
     );
-    this.services = [controllerService(this.#runtime, this.#scrubber, this.#fence), admin, this.#quorum.service];
+    void this.#runtime.active.then(() => this.#readiness.activated());
+    this.services = [
+      controllerService(this.#runtime, this.#scrubber, this.#fence, this.#readiness),
+      admin,
+      this.#quorum.service,
+    ];
     registerMetrics(environment.metrics, this.#runtime);
   }
 

@@ -164,3 +164,27 @@ test('DescribeNodes lists the followers of every controller, and no version for 
   const { nodes } = await client.describeNodes({});
   expect(nodes.slice(0, 3).map(({ version }) => version)).toEqual([BUILD_VERSION, BUILD_VERSION, '']);
 });
+
+test('a restarted controller gives a new gateway no metadata until it has caught up with the quorum', async () => {
+  const client = new ControllerClient({ connector, controllers: new ControllerDirectory(voters), ...environment });
+  const { metadataOffset } = await create(client, 'before');
+  await (await follow(1)).waitFor((image) => image.offset >= metadataOffset, 30_000);
+  for (const { id } of voters) await stop(id);
+  await start(1);
+  const node = { role: v1.NodeRole.GATEWAY, id: -1, address: 'g:1', version: '' };
+  const controller = connector.channel(addressOf(1)).client(internal.ControllerServiceDefinition);
+  const outcome = await new Promise((resolve) => {
+    const stream = controller.followMetadata({ nodeId: -1, fromOffset: 0, clusterId: '', node });
+    stream.handle({ onMessage: resolve, onClose: resolve });
+    ends.push(() => stream.cancel());
+  });
+  expect(outcome).toMatchObject({ errorName: 'NOT_CONTROLLER', message: expect.stringContaining('not caught up') });
+
+  const controllers = new ControllerDirectory(voters.slice(0, 1));
+  const gateway = new MetadataFollower({ connector, controllers, nodeId: -1, ...environment });
+  gateway.start(node);
+  ends.push(() => gateway.stop());
+  const first = gateway.ready.then(() => gateway.image);
+  await start(2);
+  expect((await first).offset).toBeGreaterThanOrEqual(metadataOffset);
+});

@@ -7,7 +7,16 @@ import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@bar
 import { until } from '../../../test/support/until.js';
 import { gatewayConfig } from './config.js';
 import { createGateway } from './gateway.js';
-import { batchEntry, batchOf, CLUSTER_ID, request, settled, TestCluster } from './test-kit/index.js';
+import {
+  batchEntry,
+  batchOf,
+  CLUSTER_ID,
+  Inbox,
+  recordsEntry,
+  request,
+  settled,
+  TestCluster,
+} from './test-kit/index.js';
 
 const code = (name: ErrorName) => ERRORS[name].code;
 
@@ -160,6 +169,44 @@ test('a gateway is not ready and rejects requests while no controller responds',
   await gateway.stop(0);
   await expect(starting).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
   connector.close();
+});
+
+describe('a gateway that has not loaded its metadata', () => {
+  const start = () => cluster.gateway.start({ host: 'gateway.invalid', port: 7600 });
+  const channel = () => cluster.connector.channel('gateway.invalid:7600');
+  beforeEach(() => {
+    cluster = new TestCluster({}, undefined, new VirtualTime());
+    cluster.addBroker(1);
+    cluster.controller.createTopic('clicks', [1]);
+    cluster.local.register('gateway.invalid:7600', cluster.gateway.services);
+  });
+
+  test('responds to a routed call from the loaded metadata, and not from the empty image', async () => {
+    const listed = channel()
+      .client(v1.TransactionServiceDefinition)
+      .listTransactions(v1.ListTransactionsRequest.create());
+    await settled();
+    await start();
+    // The fake broker has no transaction coordinator, so its error shows that it was asked.
+    expect((await listed).errors).toHaveLength(1);
+  });
+
+  test('rejects a routed call before its deadline', async () => {
+    const listed = channel()
+      .client(v1.GroupServiceDefinition)
+      .listGroups(v1.ListGroupsRequest.create(), { timeoutMs: 1_000 });
+    await expect(cluster.run(listed)).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
+  });
+
+  test('rejects a transaction stream and a request id, whose meaning depends on metadata.version', async () => {
+    const stream = new Inbox(channel().client(v1.TransactionServiceDefinition).transactStream());
+    expect(await stream.closed).toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
+    const produced = cluster.log.produce({
+      ...request(recordsEntry('clicks', ['a'], { partition: 0 })),
+      requestId: 'r',
+    });
+    await expect(produced).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
+  });
 });
 
 test('a gateway fails to start if its HTTP port is in use', async () => {

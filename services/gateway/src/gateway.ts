@@ -27,6 +27,7 @@ import {
   delegationTokens,
   historyService,
   makeSharedTopic,
+  requireMetadata,
   sessionStore,
   telemetry,
 } from '@barnabas/api';
@@ -277,14 +278,18 @@ class GatewayRole implements Gateway {
     };
     this.#edges = (options.edges ?? []).map((make) => make(parts));
     const groups = { ...groupRequests({ router }), subscribe: this.#subscribe.handler };
-    this.services = [
-      { ...this.#logService.registration, maxElements: config['barnabas.request.max.records'] * ELEMENTS_PER_RECORD },
+    const routed = [
       service(ServedGroupService, groups, (fault) => this.#fail(fault)),
       service(v1.TransactionServiceDefinition, transactionRequests(router, this.#transact), (fault) =>
         this.#fail(fault),
       ),
       service(v1.ShareServiceDefinition, this.#shares.handlers, (fault) => this.#fail(fault)),
       ...this.#edges.flatMap(({ services = [] }) => services),
+    ];
+    this.services = [
+      // Until the metadata is loaded, the view fails each entry of a request.
+      { ...this.#logService.registration, maxElements: config['barnabas.request.max.records'] * ELEMENTS_PER_RECORD },
+      ...routed.map((registration) => requireMetadata(registration, { source: this.#follower })),
       this.#metadataService.registration,
       adminForwarder({
         source: this.#follower,

@@ -4,6 +4,8 @@
  */
 import { formatAddress } from '@barnabas/common/config';
 import {
+  assertLoaded,
+  isLoaded,
   ACCESS_METADATA_VERSION,
   AUDIT_RETENTION,
   AUDIT_TOPIC,
@@ -54,6 +56,8 @@ export class AuditTopic implements AuditSink {
   isSupported(): boolean {
     if (this.routes === undefined) return false;
     const image = this.image();
+    // Records wait in the queue until the level is known.
+    if (!isLoaded(image)) return true;
     // Once the topic exists, a downgrade of metadata.version does not stop the log.
     return (
       image?.topics.named(AUDIT_TOPIC) !== undefined ||
@@ -63,7 +67,7 @@ export class AuditTopic implements AuditSink {
 
   misconfiguration(): string | undefined {
     const image = this.image();
-    if (this.routes === undefined || !image?.clusterId) return undefined;
+    if (this.routes === undefined || image === undefined || !isLoaded(image)) return undefined;
     if (!this.isSupported())
       return `metadata.version is below ${ACCESS_METADATA_VERSION}; run "barnabas features upgrade"`;
     for (const [key, minimum] of MIN_RETENTION) {
@@ -76,8 +80,10 @@ export class AuditTopic implements AuditSink {
 
   async append(requestId: string, records: readonly string[], signal: AbortSignal): Promise<void> {
     const [routes, image] = [this.routes, this.image()];
+    assertLoaded(image);
+    if (!this.isSupported()) return;
     const options = { timeoutMs: TIMEOUT_MS, signal };
-    if (routes !== undefined && image?.topics.named(AUDIT_TOPIC) === undefined) {
+    if (routes !== undefined && image.topics.named(AUDIT_TOPIC) === undefined) {
       const { result } = await routes.controller.createInternalTopic(TOPIC, options);
       if (result?.error !== undefined) throw errorFromProto(result.error);
     }

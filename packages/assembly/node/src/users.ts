@@ -3,8 +3,9 @@ import { delegationTokenOf } from '@barnabas/broker';
 import type { DelegationToken } from '@barnabas/broker';
 import type { Clock } from '@barnabas/common';
 import type { GatewayOptions } from '@barnabas/gateway';
+import { assertLoaded } from '@barnabas/metadata';
 import { groupsOfUser, tokenGroupsOf } from '@barnabas/metadata/acls';
-import { BarnabasError, DENY_ONLY_PREFIX, UNKNOWN_GROUPS } from '@barnabas/protocol';
+import { DENY_ONLY_PREFIX, UNKNOWN_GROUPS } from '@barnabas/protocol';
 import { fitsInHeader, isScramMechanism, parseScramCredential } from '@barnabas/rpc';
 import type { ScramCredential, ScramDirectory } from '@barnabas/rpc';
 
@@ -81,10 +82,7 @@ export class FollowedUsers implements ScramDirectory {
 
   #image() {
     const image = this.#source?.image;
-    if (image !== undefined && image.clusterId !== '') return image;
-    throw new BarnabasError(
-      'BROKER_NOT_AVAILABLE',
-      "This node has not loaded the cluster's users yet. Retry the request.",
-    );
+    assertLoaded(image);
+    return image;
   }
 }

@@ -67,3 +67,4 @@ export type { WriteTarget, WriteTargets } from './write-order/ordered-writes.js'
 export { memoryExhausted } from './call-errors.js';
 export { DecompressedBytes } from './memory/decompressed-bytes.js';
 export { encodeOnce } from './codec.js';
+export { timeToTry } from './deadline.js';

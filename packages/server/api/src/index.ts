@@ -18,3 +18,4 @@ export { telemetry } from './admin/telemetry.js';
 export { addressOfHttpCaller, identifyHttpCaller } from './local-server.js';
 export { sessionStore } from './session-store.js';
 export type { SessionStore } from './session-store.js';
+export { requireMetadata } from './metadata/metadata-gate.js';

@@ -1,8 +1,7 @@
 /** Expiring entries about sessions, which all gateways share through the metadata log. */
-import { hasCredentialState, historyOf, sessionEntryOf } from '@barnabas/metadata';
+import { assertLoaded, hasCredentialState, historyOf, sessionEntryOf } from '@barnabas/metadata';
 import type { ControllerClient, MetadataFollower } from '@barnabas/metadata/follower';
 import { BarnabasError } from '@barnabas/protocol';
-import { assertLoaded } from './metadata/views.js';
 
 /** Keys have the form KIND/ID. A key's value never changes. */
 export interface SessionStore {

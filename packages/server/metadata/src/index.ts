@@ -12,6 +12,7 @@ export * from './group-config.js';
 export * from './history.js';
 export * from './image.js';
 export * from './image-file.js';
+export * from './loaded.js';
 export * from './mirror-config.js';
 export * from './mirror-records.js';
 export * from './persistent-map.js';

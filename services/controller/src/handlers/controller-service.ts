@@ -24,6 +24,7 @@ import {
 } from '../core/index.js';
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
 import { localVersions } from '../runtime/node-versions.js';
+import type { QuorumReadiness } from '../runtime/readiness.js';
 import type { RecoveryFence } from '../runtime/recovery-fence.js';
 import type { MetadataScrubber } from '../scrub/metadata-scrubber.js';
 import { timeoutOf } from './deadline.js';
@@ -32,6 +33,7 @@ export function controllerService(
   runtime: ControllerRuntime,
   scrubber: MetadataScrubber,
   fence?: Pick<RecoveryFence, 'check'>,
+  readiness?: Pick<QuorumReadiness, 'admit'>,
 ): ServiceRegistration {
   const handlers: Handlers<typeof internal.ControllerServiceDefinition> = {
     registerBroker: async (request, context) => {
@@ -102,6 +104,7 @@ export function controllerService(
     }),
     followMetadata: (request, stream) => {
       fence?.check(request);
+      readiness?.admit(request, runtime.raft);
       runtime.feeds.add(request, stream);
     },
   };

@@ -1,6 +1,6 @@
-/** A controller's part in a rolling restart: whether the quorum can rely on it, and the handover before it stops. */
+/** A controller's part in a restart: whether the quorum and gateways can rely on it, and its handover before it stops. */
 import type { Logger } from '@barnabas/common';
-import { internal, toBarnabasError } from '@barnabas/protocol';
+import { BarnabasError, internal, toBarnabasError } from '@barnabas/protocol';
 import type { RaftNode, RaftStatus } from '@barnabas/raft';
 import type { Connector } from '@barnabas/rpc';
 
@@ -9,6 +9,8 @@ const CALL_TIMEOUT_MS = 1_000;
 export class QuorumReadiness {
   /** The leader's commit index when this controller last made contact with the quorum. */
   #targetIndex: number | undefined;
+  /** Whether this controller's image has been current at some time since it started. */
+  #hasCaughtUp = false;
 
   constructor(private readonly connector: Connector) {}
 
@@ -26,7 +28,28 @@ export class QuorumReadiness {
     } catch (error) {
       return `the quorum leader is unreachable: ${toBarnabasError(error).message}`;
     }
-    return appliedIndex >= this.#targetIndex ? undefined : 'the controller is catching up with the metadata log';
+    if (appliedIndex < this.#targetIndex) return 'the controller is catching up with the metadata log';
+    this.#hasCaughtUp = true;
+    return undefined;
+  }
+
+  /** Called when this controller has become active, and so has applied the whole log. */
+  activated(): void {
+    this.#hasCaughtUp = true;
+  }
+
+  /**
+   * Throws NOT_CONTROLLER for a gateway without metadata, until this controller has caught up. A restarted controller
+   * begins at its last snapshot, of any age, and the gateway would serve with the ACLs and feature levels of that time.
+   */
+  admit({ nodeId, node, fromOffset }: internal.FollowMetadataRequest, raft: RaftNode | undefined): void {
+    const isNewGateway = nodeId < 0 && node !== undefined && fromOffset === 0;
+    if (this.#hasCaughtUp || !isNewGateway) return;
+    if (raft !== undefined) void this.check(raft.status);
+    throw new BarnabasError(
+      'NOT_CONTROLLER',
+      'This controller has not caught up with the metadata log since it started. Retry, or follow another controller.',
+    );
   }
 }
 

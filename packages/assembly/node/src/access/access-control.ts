@@ -15,7 +15,16 @@ import { BarnabasError, errorToProto, toBarnabasError, UNKNOWN_GROUPS, v1 } from
 import type { ErrorName } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Caller, MessageStream, ServiceRegistration } from '@barnabas/rpc';
-import { AUDIT_TOPIC, isInternalTopic, SQL_TOPIC, Tenants, topicOfSubject, TopicsImage } from '@barnabas/metadata';
+import {
+  assertLoaded,
+  isLoaded,
+  AUDIT_TOPIC,
+  isInternalTopic,
+  SQL_TOPIC,
+  Tenants,
+  topicOfSubject,
+  TopicsImage,
+} from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import {
   AclAuthorizer,
@@ -177,7 +186,7 @@ export class AccessControl {
 
   /** Closes the open streams that have lost a permission. Call it when the metadata has changed. */
   reviewStreams(): void {
-    if (this.#streams.size === 0 || !this.options.image()?.clusterId || this.#policy() === this.#reviewed) return;
+    if (this.#streams.size === 0 || !isLoaded(this.options.image()) || this.#policy() === this.#reviewed) return;
     this.#reviewed = this.#policy();
     for (const review of [...this.#streams]) review();
   }
@@ -435,9 +444,7 @@ export class AccessControl {
 
   #policy(): Policy {
     const image = this.options.image();
-    if (image === undefined || image.clusterId === '') {
-      throw new BarnabasError('BROKER_NOT_AVAILABLE', "This node has not loaded the cluster's ACLs yet. Retry.");
-    }
+    assertLoaded(image);
     const { configs } = image;
     const known = this.#current;
     if (known !== undefined && this.#configs === configs) return known;

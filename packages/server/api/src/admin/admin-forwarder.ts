@@ -15,7 +15,7 @@ import { REQUEST_ID_HEADER, service } from '@barnabas/rpc';
 import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { forControllerCalls } from '@barnabas/metadata/admin';
 import type { ControllerMethod } from '@barnabas/metadata/admin';
-import { describeClientQuotas } from '@barnabas/metadata';
+import { assertLoaded, isLoaded, describeClientQuotas } from '@barnabas/metadata';
 import type { AdminController, ControllerCallOptions } from '@barnabas/metadata/follower';
 import { alterMirrors } from './alter-mirrors.js';
 import { describeConfigs } from './describe-configs.js';
@@ -27,10 +27,10 @@ import type { DescribeMirrorsOptions } from './describe-mirrors.js';
 import { describeReplicas } from './describe-replicas.js';
 import type { DescribeReplicasOptions } from './describe-replicas.js';
 import { timed } from '../forwarding.js';
+import { requireMetadata } from '../metadata/metadata-gate.js';
 import { LOCAL_READS } from './local-reads.js';
 import { alterReplicaLogDirs, describeLogDirs } from './log-dirs.js';
 import type { LogDirsOptions } from './log-dirs.js';
-import { assertLoaded } from '../metadata/views.js';
 
 export interface AdminForwarderOptions
   extends DescribeConfigsOptions,
@@ -63,7 +63,7 @@ export function adminForwarder(options: AdminForwarderOptions): ServiceRegistrat
   };
   const forwarded = forControllerCalls<Pick<AdminHandlers, ControllerMethod>>((method) => async (request, context) => {
     const { timeoutMs = 0 }: { readonly timeoutMs?: number } = request;
-    const local = source.image.clusterId === '' ? undefined : LOCAL_READS[method];
+    const local = isLoaded(source.image) ? LOCAL_READS[method] : undefined;
     if (local !== undefined && controller.isLeaderless === true) return local(source.image, request);
     try {
       return await shown<object>(controller[method](request, forwarding({ timeoutMs }, context)));
@@ -91,5 +91,7 @@ export function adminForwarder(options: AdminForwarderOptions): ServiceRegistrat
     describeLogDirs: (request, context) => describeLogDirs(options, request, context),
     alterReplicaLogDirs: (request, context) => alterReplicaLogDirs(options, request, context),
   };
-  return service(v1.AdminServiceDefinition, handlers);
+  // The other local handlers reject at once. Forwarded calls need no metadata, so they can diagnose a node without it.
+  const methods = ['alterMirrors', 'describeMemory'] satisfies (keyof AdminHandlers)[];
+  return requireMetadata(service(v1.AdminServiceDefinition, handlers), { source, methods });
 }

@@ -15,7 +15,7 @@ import {
   service,
 } from '@barnabas/rpc';
 import type { CallContext, ServiceRegistration } from '@barnabas/rpc';
-import { hasCredentialState } from '@barnabas/metadata';
+import { assertLoaded, hasCredentialState } from '@barnabas/metadata';
 import {
   DELEGATION_TOKEN,
   delegationTokenOf,
@@ -26,7 +26,6 @@ import {
 import type { DelegationToken } from '@barnabas/metadata/acls';
 import type { ControllerClient, MetadataFollower } from '@barnabas/metadata/follower';
 import { untimed } from '../forwarding.js';
-import { assertLoaded } from '../metadata/views.js';
 
 export interface DelegationTokensOptions {
   readonly source: Pick<MetadataFollower, 'image' | 'waitFor'>;

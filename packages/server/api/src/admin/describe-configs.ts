@@ -12,11 +12,11 @@ import { mapPaced } from '@barnabas/common/system';
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, errorToProto, RequestBudget, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, Connector } from '@barnabas/rpc';
-import { describeBrokerConfig, describeOwnConfig, describeTopicConfig } from '@barnabas/metadata';
+import { assertLoaded, describeBrokerConfig, describeOwnConfig, describeTopicConfig } from '@barnabas/metadata';
 import type { BrokerImage, ConfiguredBroker, MetadataSource } from '@barnabas/metadata';
 import { callBroker } from '../forwarding.js';
 import type { BrokerCall } from '../forwarding.js';
-import { assertLoaded, missingTopic } from '../metadata/views.js';
+import { missingTopic } from '../metadata/views.js';
 
 export interface DescribeConfigsOptions {
   /** The image that this node follows. */

@@ -10,9 +10,8 @@ import { InvariantError } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, Connector } from '@barnabas/rpc';
 import type { MetadataImage, MetadataSource, TopicImage } from '@barnabas/metadata';
-import { mirrorSourceMessage, mirrorTopicMessage } from '@barnabas/metadata';
+import { assertLoaded, mirrorSourceMessage, mirrorTopicMessage } from '@barnabas/metadata';
 import { callBroker, isForwarded } from '../forwarding.js';
-import { assertLoaded } from '../metadata/views.js';
 
 export type LinkStatus = Pick<v1.MirrorLink, 'sourceClusterId' | 'problems' | 'commitsAgeMs'>;
 

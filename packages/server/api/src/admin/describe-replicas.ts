@@ -10,10 +10,10 @@
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, Connector } from '@barnabas/rpc';
-import { NO_LEADER } from '@barnabas/metadata';
+import { assertLoaded, NO_LEADER } from '@barnabas/metadata';
 import type { MetadataImage, MetadataSource, PartitionImage } from '@barnabas/metadata';
 import { callBroker, isForwarded } from '../forwarding.js';
-import { assertLoaded, missingTopic } from '../metadata/views.js';
+import { missingTopic } from '../metadata/views.js';
 
 /** Describes the partitions that this broker leads. */
 export interface LocalReplicas {

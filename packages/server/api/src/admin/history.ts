@@ -6,12 +6,12 @@
  * UNSUPPORTED_VERSION if it does not keep a history yet, and any error from the call to it.
  */
 import { mapPaced } from '@barnabas/common/system';
+import { assertLoaded } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Connector, ServiceRegistration } from '@barnabas/rpc';
 import type { MetadataSource } from '@barnabas/metadata';
 import { callBroker } from '../forwarding.js';
-import { assertLoaded } from '../metadata/views.js';
 
 /** The history of this broker. */
 export interface LocalHistory {

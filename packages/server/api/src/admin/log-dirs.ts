@@ -6,11 +6,11 @@
  * BROKER_NOT_AVAILABLE, and any error from the call to the broker.
  */
 import { mapPaced } from '@barnabas/common/system';
+import { assertLoaded } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, Connector } from '@barnabas/rpc';
 import type { MetadataSource } from '@barnabas/metadata';
 import { callBroker } from '../forwarding.js';
-import { assertLoaded } from '../metadata/views.js';
 
 /** The log directories of this broker. */
 export interface LocalLogDirs {

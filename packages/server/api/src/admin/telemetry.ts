@@ -10,9 +10,8 @@ import { BarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import type { MetadataSource } from '@barnabas/metadata';
-import { isWanted, mergeSubscriptions } from '@barnabas/metadata';
+import { assertLoaded, isWanted, mergeSubscriptions } from '@barnabas/metadata';
 import { ClientMetricsStore } from './client-metrics.js';
-import { assertLoaded } from '../metadata/views.js';
 
 export interface TelemetryOptions {
   readonly source: MetadataSource;

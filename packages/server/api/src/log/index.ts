@@ -1,6 +1,6 @@
 /** Implements barnabas.v1.LogService on top of an interface that both brokers and gateways provide. */
 export { SharedMessages } from '../fan-out/shared-records.js';
-export { timeToTry } from './deadline.js';
+export { timeToTry } from '@barnabas/rpc';
 export { endedMessage, FetchStream } from './fetch/fetch-stream.js';
 export { listOffsets } from './fetch/list-offsets.js';
 export { LogReaders } from './fetch/log-readers.js';

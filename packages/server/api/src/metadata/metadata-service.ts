@@ -14,17 +14,9 @@ import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import type { ControllerClient, ControllerDirectory } from '@barnabas/metadata/follower';
 import type { MetadataPublisher, MetadataSource } from '@barnabas/metadata';
-import { historyOf, topicNameProblem } from '@barnabas/metadata';
+import { assertLoaded, historyOf, topicNameProblem } from '@barnabas/metadata';
 import { MetadataWatches } from './metadata-watch.js';
-import {
-  allBrokers,
-  allTopics,
-  assertLoaded,
-  controllerMessages,
-  missingTopic,
-  topicError,
-  topicMessage,
-} from './views.js';
+import { allBrokers, allTopics, controllerMessages, missingTopic, topicError, topicMessage } from './views.js';
 
 export interface MetadataServiceOptions {
   /** The image that this node follows. */

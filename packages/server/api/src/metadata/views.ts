@@ -78,10 +78,3 @@ export function allBrokers(image: MetadataImage, listener: string): v1.Broker[] 
 export function controllerMessages(voters: readonly QuorumVoter[]): v1.ControllerNode[] {
   return voters.map(({ id, host, port }) => ({ id, host, port }));
 }
-
-/** Throws BROKER_NOT_AVAILABLE if the node has just started and has no metadata yet. */
-export function assertLoaded(image: MetadataImage): void {
-  if (image.clusterId === '') {
-    throw new BarnabasError('BROKER_NOT_AVAILABLE', 'This node has not loaded the cluster metadata yet. Retry.');
-  }
-}

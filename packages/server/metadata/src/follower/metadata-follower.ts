@@ -22,6 +22,7 @@ import type { ImageChanges } from '../changes.js';
 import { MetadataDelta } from '../delta.js';
 import { emptyImage } from '../image.js';
 import type { MetadataImage } from '../image.js';
+import { isLoaded } from '../loaded.js';
 import type { MetadataPublisher, MetadataSource } from '../publisher.js';
 import { activationIdOf, recoveryEpochOf } from '../recovery.js';
 import { SnapshotLoader } from '../snapshot.js';
@@ -257,7 +258,7 @@ export class MetadataFollower implements MetadataSource {
       if (!this.#isStopped) publisher.publish(changes, image);
     }
     this.options.controllers.learnRecoveryEpoch(recoveryEpochOf(image));
-    if (image.clusterId !== '') this.#ready.resolve();
+    if (isLoaded(image)) this.#ready.resolve();
     for (const waiter of this.#waiters) if (waiter.condition(image)) this.#settle(waiter, true);
   }
 

@@ -28,11 +28,10 @@ import {
   v1,
 } from '@barnabas/protocol';
 import type { ConsumedChunk } from '@barnabas/protocol';
-import { DecompressedBytes } from '@barnabas/rpc';
+import { DecompressedBytes, timeToTry } from '@barnabas/rpc';
 import type { CallContext, ResponseStream } from '@barnabas/rpc';
 import { concatRecords, decodeAll } from '../../fan-out/shared-records.js';
 import type { SharedWork } from '../../fan-out/shared-work.js';
-import { timeToTry } from '../deadline.js';
 import { UnreportedPositions } from './consume-positions.js';
 import { checkConsume, findExtents } from './consume-start.js';
 import type { Extent } from './consume-start.js';

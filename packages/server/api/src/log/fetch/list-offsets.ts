@@ -8,8 +8,8 @@
 import { present } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
+import { timeToTry } from '@barnabas/rpc';
 import type { CallContext } from '@barnabas/rpc';
-import { timeToTry } from '../deadline.js';
 import type { LogReads } from './port.js';
 
 const MAX_ENTRIES = 10_000;

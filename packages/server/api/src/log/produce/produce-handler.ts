@@ -13,9 +13,8 @@ import { deferred, InvariantError, runSliced, TRACEPARENT } from '@barnabas/comm
 import type { Clock, Deferred, Logger, Span, Steps, Timer, Timers, Tracer } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
 import { BarnabasError, BatchBudget, toBarnabasError, v1 } from '@barnabas/protocol';
-import { LOCAL_PEER } from '@barnabas/rpc';
+import { LOCAL_PEER, timeToTry } from '@barnabas/rpc';
 import type { CallContext, MessageStream } from '@barnabas/rpc';
-import { timeToTry } from '../deadline.js';
 import { DroppedWrites } from './dropped-writes.js';
 import { checkCondition, checkRequest, entryWeight } from './entries.js';
 import type { RequestLimits } from './entries.js';

@@ -10,7 +10,14 @@
 import { withLeader, withoutLearned } from '@barnabas/client/internals';
 import type { BrokerNode, ClusterView, EnsureTopicOptions, NodePool, TopicMetadata } from '@barnabas/client/internals';
 import { formatAddress } from '@barnabas/common/config';
-import { isInternalTopic, nodeEndpointOf, topicNameProblem } from '@barnabas/metadata';
+import {
+  assertLoaded,
+  isLoaded,
+  notLoadedError,
+  isInternalTopic,
+  nodeEndpointOf,
+  topicNameProblem,
+} from '@barnabas/metadata';
 import type { BrokerImage, ImageChanges, MetadataPublisher, MetadataSource, TopicImage } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import { BarnabasError, errorFromProto } from '@barnabas/protocol';
@@ -62,7 +69,9 @@ export class FollowedView implements ClusterView, MetadataPublisher {
     return this.#parts.source.image.clusterId;
   }
 
+  /** Throws BROKER_NOT_AVAILABLE until the node has metadata. */
   featureLevel(name: string): number {
+    assertLoaded(this.#parts.source.image);
     return this.#parts.source.image.features.get(name) ?? 0;
   }
 
@@ -154,12 +163,7 @@ export class FollowedView implements ClusterView, MetadataPublisher {
   }
 
   #missing(name: string): BarnabasError {
-    if (this.clusterId === '') {
-      return new BarnabasError(
-        'BROKER_NOT_AVAILABLE',
-        'This node has not loaded the cluster metadata yet. Wait and retry.',
-      );
-    }
+    if (!isLoaded(this)) return notLoadedError();
     const problem = topicNameProblem(name);
     if (problem !== undefined) return new BarnabasError('INVALID_TOPIC_EXCEPTION', problem);
     return new BarnabasError(

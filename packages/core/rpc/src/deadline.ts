@@ -1,5 +1,5 @@
 /** Computes how long a handler may keep trying before it must respond. */
-import type { CallContext } from '@barnabas/rpc';
+import type { CallContext } from './types.js';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 /** The rest of the caller's time is left for the response: an error that names the cause beats a bare timeout. */
