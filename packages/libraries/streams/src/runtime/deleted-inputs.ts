@@ -1,6 +1,6 @@
 /**
- * Reports input topics that are deleted while the application runs. The group loses their partitions, but no instance
- * fails. Each instance that had one of the partitions reports the topic once, and again if it is recreated and deleted.
+ * Reports input topics that are deleted while the application runs. The tasks continue with their other inputs.
+ * Each instance that had one of the partitions reports the topic once, and again if it is recreated and deleted.
  */
 import type { Notices } from './operator-warnings.js';
 

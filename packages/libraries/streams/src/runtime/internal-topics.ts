@@ -67,16 +67,26 @@ export async function prepareTopics(
     readonly replicationFactor: number | undefined;
     readonly topicConfigs?: Readonly<Record<string, string>> | undefined;
     readonly admin: Admin;
+    /** The counts with which the application is running. Those topics may have been deleted since. */
+    readonly known?: PartitionCounts;
   },
 ): Promise<PartitionCounts> {
-  const { applicationId, replicationFactor, topicConfigs, admin } = options;
+  const { applicationId, replicationFactor, topicConfigs, admin, known } = options;
   const names = new TopicNames(applicationId, topology);
-  if (topology.hasPatterns) await discover(topology, names, admin);
+  if (topology.hasPatterns && known === undefined) await discover(topology, names, admin);
   const subTopologies = topology.subTopologies();
   const read = subTopologies.flatMap(sourceTopics);
   const external = read.filter((topic) => !names.isInternal(topic));
   const counts = new Map<string, number>();
-  for (const { name, partitions } of await describeAll(admin, external)) counts.set(name, partitions.length);
+  if (known === undefined) {
+    for (const { name, partitions } of await describeAll(admin, external)) counts.set(name, partitions.length);
+  } else {
+    const current = await currentCounts(names, admin);
+    for (const topic of external) {
+      const count = current.get(topic) ?? known.get(topic);
+      if (count !== undefined) counts.set(topic, count);
+    }
+  }
 
   countInternal(topology, subTopologies, counts);
   checkCopartitioned(topology, subTopologies, counts);
@@ -107,6 +117,16 @@ export async function prepareTopics(
   );
   await createMissing(admin, [...repartition, ...changelogs]);
   return counts;
+}
+
+/** The partition counts of all topics that exist now. */
+export async function currentCounts(names: TopicNames, admin: Pick<Admin, 'listTopics'>): Promise<PartitionCounts> {
+  return new Map((await admin.listTopics()).map(({ name, partitions }) => [names.inTopology(name), partitions.length]));
+}
+
+/** The inputs that a task must have together. Each key's state is in one task, so a task with stores needs them all. */
+export function requiredInputs(sub: SubTopology, partition: number, counts: PartitionCounts): readonly string[] {
+  return sub.stores.length === 0 ? [] : sourceTopics(sub).filter((topic) => partition < (counts.get(topic) ?? 0));
 }
 
 /** Finds the topics that match pattern sources. Returns whether any are new. */
@@ -187,9 +207,15 @@ function countInternal(topology: Topology, subTopologies: readonly SubTopology[]
   }
 }
 
-function checkCopartitioned(topology: Topology, subTopologies: readonly SubTopology[], counts: PartitionCounts): void {
+/** Ignores the topics without a count, which were deleted. */
+export function checkCopartitioned(
+  topology: Topology,
+  subTopologies: readonly SubTopology[],
+  counts: PartitionCounts,
+): void {
   const stateful = subTopologies.filter(({ isGlobal, stores }) => !isGlobal && stores.length > 0).map(sourceTopics);
-  for (const group of [...topology.copartitionedTopics, ...stateful]) {
+  for (const topics of [...topology.copartitionedTopics, ...stateful]) {
+    const group = topics.filter((topic) => counts.has(topic));
     const different = new Set(group.map((topic) => counts.get(topic)));
     if (different.size <= 1) continue;
     const list = group.map((topic) => `${topic} (${counts.get(topic) ?? 0})`).join(', ');

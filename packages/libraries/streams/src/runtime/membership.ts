@@ -7,6 +7,7 @@
 import { setTimeout } from 'node:timers/promises';
 import type { Consumer, ConsumerGroupMetadata, OffsetAndMetadata, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
+import type { Offsets } from './outputs.js';
 
 /** Delay before retrying a rejected request, so that the in-flight heartbeat can update the member's state. */
 const RETRY_DELAY_MS = 100;
@@ -21,7 +22,33 @@ export function isMembershipError(error: unknown): error is BarnabasError {
   return error instanceof BarnabasError && error.action === 'rejoin';
 }
 
-/** Fetches the group's committed offsets, retrying if this instance is evicted in the meantime. */
+function isTopicDeleted(error: unknown): boolean {
+  return error instanceof BarnabasError && ['UNKNOWN_TOPIC_ID', 'UNKNOWN_TOPIC_OR_PARTITION'].includes(error.errorName);
+}
+
+/** Calls `call` with all partitions. If that fails because of a deleted topic, calls it for each partition alone. */
+async function skippingDeleted<P, R>(
+  partitions: readonly P[],
+  call: (some: readonly P[]) => Promise<readonly R[]>,
+): Promise<readonly (R | undefined)[]> {
+  try {
+    return await call(partitions);
+  } catch (error) {
+    if (!isTopicDeleted(error)) throw error;
+    if (partitions.length === 1) return [undefined];
+    return (await Promise.all(partitions.map((partition) => skippingDeleted([partition], call)))).flat();
+  }
+}
+
+/** Commits offsets, except those of deleted topics, whose partitions the group is about to revoke. */
+export async function commitOffsets(consumer: Pick<Consumer, 'commit'>, offsets: Offsets): Promise<void> {
+  await skippingDeleted(offsets, (some) => consumer.commit(some).then(() => []));
+}
+
+/**
+ * Fetches the group's committed offsets, retrying if this instance is evicted in the meantime. A deleted topic has
+ * none.
+ */
 export async function committedOffsets(
   consumer: Pick<Consumer, 'committed' | 'groupMetadata'>,
   partitions: readonly TopicPartition[],
@@ -29,7 +56,7 @@ export async function committedOffsets(
   for (;;) {
     const membership = membershipOf(consumer.groupMetadata());
     try {
-      const committed = await consumer.committed(partitions);
+      const committed = await skippingDeleted(partitions, (some) => consumer.committed(some));
       // Discard a response to the previous incarnation, because another instance may have committed since.
       if (membershipOf(consumer.groupMetadata()) === membership) return committed;
     } catch (error) {

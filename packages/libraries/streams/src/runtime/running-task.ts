@@ -30,7 +30,7 @@ const SLICE_MS = 20;
 export interface RunningTaskParts {
   readonly subTopology: SubTopology;
   readonly partition: number;
-  /** The topics that have this partition, all of which the task reads. */
+  /** The topics whose partition is assigned to this instance. The task waits for each that has unread records. */
   readonly inputs: readonly string[];
   readonly directory: string;
   readonly stores: StateStoreFactory;

@@ -25,7 +25,15 @@ import { DeletedInputs } from './deleted-inputs.js';
 import { IdleInputs } from './idle-inputs.js';
 import { deleteState, instanceId } from './instance-id.js';
 import { Instances, clientIdOf } from './instances.js';
-import { TopicNames, discover, prepareTopics, sourceTopics } from './internal-topics.js';
+import {
+  TopicNames,
+  checkCopartitioned,
+  currentCounts,
+  discover,
+  prepareTopics,
+  requiredInputs,
+  sourceTopics,
+} from './internal-topics.js';
 import { LocalState } from './local-state.js';
 import type {
   CloseOptions,
@@ -65,6 +73,8 @@ const COMMIT_INTERVAL_MS = { at_least_once: 30_000, exactly_once_v2: 100 };
 const TRANSACTION_TIMEOUT_MS = 10_000;
 /** Interval between checks of the wall clock. */
 const TICK_MS = 50;
+/** The interval between checks of the input topics while a task lacks an input. */
+const INPUT_CHECK_MS = 1_000;
 /** Maximum consecutive transaction failures before the application stops. */
 const MAX_RECOVERIES = 5;
 /** The limit if the failures are due to rejected records. Each attempt identifies at least one more such record. */
@@ -100,6 +110,7 @@ export class Streams {
   readonly #notices: Notices;
   readonly #others: ApplicationIdConflicts;
   readonly #deletedInputs: DeletedInputs;
+  #nextInputCheckMs = 0;
   /** Whether the application has read `failed`, and so handles the failure itself. */
   #isWatched = false;
   readonly #listeners = new Set<(state: StreamsState) => void>();
@@ -353,7 +364,8 @@ export class Streams {
       consumer,
       idleInputs: new IdleInputs(consumer, maxTaskIdleMs, () => Date.now()),
       bufferedRecords: bufferedRecordsPerPartition,
-      makeTask: (sub, partition) => this.#makeTask(outputs, sub, partition),
+      requiredInputs: (sub, partition) => requiredInputs(sub, partition, this.#counts),
+      makeTask: (sub, partition, inputs) => this.#makeTask(outputs, sub, partition, inputs),
       onProgress: () => this.#progress(),
       onFailure: (error) => void this.#fail(error),
       purge: (offsets) => this.#purge(offsets),
@@ -393,13 +405,35 @@ export class Streams {
       takeOver: (partitions) => consumer.takeOver(partitions),
       onIdle: () => this.#progress(),
     });
-    this.#ticking = setInterval(() => this.#schedule(), TICK_MS);
+    this.#ticking = setInterval(() => {
+      this.#schedule();
+      if (tasks.lacksInputs) this.#findMissingInputs(tasks).catch((error: unknown) => this.#fail(error));
+    }, TICK_MS);
     this.#pendingRead = tasks.read(() => this.#schedule()).catch((error: unknown) => this.#fail(error));
   }
 
   #inputTopics(): readonly string[] {
     const topics = this.#subTopologies.flatMap((sub) => (sub.isGlobal ? [] : sourceTopics(sub)));
     return topics.map((topic) => this.#names.onCluster(topic));
+  }
+
+  /**
+   * Finds out why a task lacks an input. If the topic was deleted, the task starts without it. If its partition count
+   * has changed, the input may never arrive, so the application fails. Otherwise the group is still rebalancing.
+   */
+  async #findMissingInputs(tasks: TaskSet): Promise<void> {
+    if (performance.now() < this.#nextInputCheckMs) return;
+    this.#nextInputCheckMs = Number.POSITIVE_INFINITY;
+    // If the cluster does not respond, retry in the next interval.
+    const counts = await currentCounts(this.#names, this.#client.admin()).catch(() => undefined);
+    this.#nextInputCheckMs = performance.now() + INPUT_CHECK_MS;
+    if (counts === undefined) return;
+    await tasks.runExclusive(async () => {
+      if (this.#closing !== undefined || !tasks.lacksInputs) return;
+      checkCopartitioned(this.#topology, this.#subTopologies, counts);
+      const deleted = [...this.#counts.keys()].filter((topic) => !counts.has(topic));
+      tasks.startTasks(deleted);
+    });
   }
 
   /** Skipped for pattern subscriptions, whose topics may be deleted. */
@@ -417,7 +451,14 @@ export class Streams {
     // If the cluster does not respond, retry in the next interval.
     if (!(await discover(this.#topology, this.#names, admin).catch(() => false)) || this.#closing !== undefined) return;
     const { applicationId, replicationFactor, topicConfigs } = this.#options;
-    const counts = await prepareTopics(this.#topology, { applicationId, replicationFactor, topicConfigs, admin });
+    const known = this.#counts;
+    const counts = await prepareTopics(this.#topology, {
+      applicationId,
+      replicationFactor,
+      topicConfigs,
+      admin,
+      known,
+    });
     for (const [topic, partitions] of counts) this.#counts.set(topic, partitions);
     if (this.#closing === undefined) subscribe();
   }
@@ -503,7 +544,7 @@ export class Streams {
       .catch(() => undefined);
   }
 
-  #makeTask(outputs: Outputs, subTopology: SubTopology, partition: number): RunningTask {
+  #makeTask(outputs: Outputs, subTopology: SubTopology, partition: number, inputs: readonly string[]): RunningTask {
     const { applicationId, stateDir, stores, onRestore } = this.#options;
     const task = {
       applicationId,
@@ -520,7 +561,7 @@ export class Streams {
     return new RunningTask({
       subTopology,
       partition,
-      inputs: sourceTopics(subTopology).filter((topic) => partition < (this.#counts.get(topic) ?? 0)),
+      inputs,
       directory: `${stateDir}/${applicationId}`,
       stores,
       outputs,

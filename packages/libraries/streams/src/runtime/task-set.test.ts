@@ -33,6 +33,7 @@ test.each([
     outputs: { isTransactional: false },
     consumer,
     makeTask: () => task,
+    requiredInputs: () => [],
     onProgress: () => {},
     onFailure: (error: unknown) => failures.push(error),
   } as never);
@@ -55,6 +56,7 @@ test('aborting a transaction closes all tasks, including those whose partitions 
     outputs: { isTransactional: true, abort: async () => closed.push('aborted') },
     consumer,
     makeTask: () => ({ start: async () => {}, close: async () => closed.push('closed') }),
+    requiredInputs: () => [],
     onProgress: () => {},
   } as never);
   tasks.assigned([CLICKS]);
@@ -82,6 +84,7 @@ test('a streams instance does not commit a transaction for tasks assigned before
       store: async () => {},
       committed: async () => {},
     }),
+    requiredInputs: () => [],
     onProgress: () => {},
     purge: async () => {},
   } as never);
@@ -110,10 +113,32 @@ test('closing a task during restoration does not fail the application', async ()
     outputs: { isTransactional: true, abort: async () => {} },
     consumer,
     makeTask,
+    requiredInputs: () => [],
     onProgress: () => {},
     onFailure: (error: unknown) => failures.push(error),
   } as never);
   tasks.assigned([CLICKS]);
   await tasks.recover();
   expect([tasks.all.length, failures]).toEqual([1, []]);
+});
+
+test('a task does not start while another instance may have one of its required inputs', () => {
+  const views = { topic: 'views', partition: 2 };
+  const consumer = Object.assign(new PartitionLosingConsumer(), { owned: [CLICKS, views] });
+  const started: (readonly string[])[] = [];
+  const tasks = new TaskSet({
+    subTopologies: [{ id: 0, nodes: [{ kind: 'source', topics: ['clicks', 'views'] }] }],
+    names: { inTopology: (topic: string) => topic },
+    consumer,
+    requiredInputs: () => ['clicks', 'views'],
+    makeTask: (_sub: unknown, _partition: number, inputs: readonly string[]) => {
+      started.push(inputs);
+      return { start: () => Promise.resolve() };
+    },
+    onProgress: () => {},
+  } as never);
+  tasks.assigned([views]);
+  expect([started, tasks.lacksInputs, tasks.areReady]).toEqual([[], true, false]);
+  tasks.assigned([CLICKS]);
+  expect([started, tasks.lacksInputs]).toEqual([[['clicks', 'views']], false]);
 });

@@ -1,6 +1,14 @@
 /**
  * The tasks of an instance, their inputs, and their joint commits. All operations on tasks are serialized through
  * `runExclusive`, so processing, commits and rebalances never overlap.
+ *
+ * The group assigns partitions, not tasks, so an instance may have only some of a task's inputs: if their partition
+ * counts differ, or a topic was deleted.
+ *
+ * Invariants:
+ *   TKS1  a task reads and waits for only the inputs that are assigned to this instance
+ *   TKS2  a partition that stays assigned when its task closes is rewound to its committed offset
+ *   TKS3  a task does not start while it lacks a required input, which another instance's task may be reading
  */
 import type { Consumer, ConsumerGroupMetadata, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
@@ -8,7 +16,7 @@ import type { SubTopology } from '../topology/nodes.js';
 import type { IdleInputs } from './idle-inputs.js';
 import { sourceTopics } from './internal-topics.js';
 import type { TopicNames } from './internal-topics.js';
-import { committedOffsets, membershipOf } from './membership.js';
+import { commitOffsets, committedOffsets, membershipOf } from './membership.js';
 import type { Offsets, Outputs } from './outputs.js';
 import type { RunningTask } from './running-task.js';
 import { heldBy } from './start-offsets.js';
@@ -23,7 +31,9 @@ export interface TaskSetParts {
   readonly consumer: Consumer;
   readonly idleInputs: IdleInputs;
   readonly bufferedRecords: number;
-  readonly makeTask: (subTopology: SubTopology, partition: number) => RunningTask;
+  /** The topics that a task cannot start without, unless they were deleted. */
+  readonly requiredInputs: (subTopology: SubTopology, partition: number) => readonly string[];
+  readonly makeTask: (subTopology: SubTopology, partition: number, inputs: readonly string[]) => RunningTask;
   /** Called when a task has been restored, or all partitions have been revoked. */
   readonly onProgress: () => void;
   readonly onFailure: (error: unknown) => void;
@@ -34,6 +44,8 @@ export interface TaskSetParts {
 export class TaskSet {
   readonly #parts: TaskSetParts;
   readonly #tasks = new Map<string, RunningTask>();
+  /** The assigned partitions by task id, also of the tasks that have not started. */
+  readonly #inputs = new Map<string, readonly TopicPartition[]>();
   readonly #paused = new Set<string>();
   /** The first offset read from each partition since it was assigned. */
   readonly #firstRead = new Map<string, number>();
@@ -52,7 +64,12 @@ export class TaskSet {
   }
 
   get areReady(): boolean {
-    return this.all.every(({ isReady }) => isReady);
+    return !this.lacksInputs && this.all.every(({ isReady }) => isReady);
+  }
+
+  /** Whether a task is waiting for a required input. */
+  get lacksInputs(): boolean {
+    return this.#inputs.size > this.#tasks.size;
   }
 
   /** Whether a task is lagging, with more records than it can buffer. */
@@ -125,7 +142,7 @@ export class TaskSet {
     );
     await outputs.commit(() => this.#committer(), offsets);
     await Promise.all(ready.map((task) => task.store()));
-    if (!outputs.isTransactional && offsets.length > 0) await consumer.commit(offsets);
+    if (!outputs.isTransactional && offsets.length > 0) await commitOffsets(consumer, offsets);
     await Promise.all(positions.map(([task, of]) => task.committed(of)));
     await purge(offsets);
   }
@@ -146,21 +163,34 @@ export class TaskSet {
   }
 
   assigned(partitions: readonly TopicPartition[]): void {
-    const { consumer, subTopologies, makeTask } = this.#parts;
-    if (this.#tasks.size === 0) this.#membership = membershipOf(consumer.groupMetadata());
-    const starting = new Map<string, TopicPartition[]>();
     for (const partition of partitions) {
       const id = this.#idOf(partition);
-      if (this.#tasks.has(id)) continue;
-      starting.set(id, [...(starting.get(id) ?? []), partition]);
+      const others = this.#inputs.get(id)?.filter(({ topic }) => topic !== partition.topic) ?? [];
+      this.#inputs.set(id, [...others, partition]);
     }
-    for (const [id, of] of starting) {
+    this.startTasks();
+  }
+
+  /** Starts the tasks that have their required inputs, apart from `deletedTopics`, which are names in the topology. */
+  startTasks(deletedTopics: readonly string[] = []): void {
+    const { consumer, subTopologies, names, requiredInputs, makeTask } = this.#parts;
+    if (this.#tasks.size === 0) this.#membership = membershipOf(consumer.groupMetadata());
+    for (const [id, of] of this.#inputs) {
+      if (this.#tasks.has(id)) continue;
       const sub = subTopologies.find(({ id: subId }) => id.startsWith(`${subId}_`));
       const [first] = of;
-      if (sub === undefined || first === undefined) continue;
-      const task = makeTask(sub, first.partition);
-      this.#tasks.set(id, task);
+      if (sub === undefined || first === undefined) {
+        this.#inputs.delete(id);
+        continue;
+      }
       consumer.pause(this.#heldPartitions(of));
+      const assigned = new Set(of.map(({ topic }) => names.inTopology(topic)));
+      const required = requiredInputs(sub, first.partition);
+      if (required.some((topic) => !assigned.has(topic) && !deletedTopics.includes(topic))) continue;
+      // The topology's order decides between records with equal timestamps.
+      const inputs = sourceTopics(sub).filter((topic) => assigned.has(topic));
+      const task = makeTask(sub, first.partition, inputs);
+      this.#tasks.set(id, task);
       // Restoration can be slow. Run it in the background, so that the member stays responsive and other tasks
       // continue.
       task.start().then(
@@ -175,9 +205,17 @@ export class TaskSet {
     this.#parts.onProgress();
   }
 
-  /** Closes the tasks of revoked partitions, after a commit. */
-  released(partitions: readonly TopicPartition[]): Promise<void> {
-    return this.#close(partitions);
+  /** Closes the tasks of revoked partitions, after a commit. A task that keeps other inputs starts again with those. */
+  async released(partitions: readonly TopicPartition[]): Promise<void> {
+    const isRevoked = (one: TopicPartition): boolean =>
+      partitions.some(({ topic, partition }) => topic === one.topic && partition === one.partition);
+    const kept = this.#idsOf(partitions)
+      .flatMap((id) => this.#inputs.get(id) ?? [])
+      .filter((one) => !isRevoked(one));
+    if (kept.length > 0) await this.#pause(kept);
+    await this.#close(partitions);
+    if (kept.length > 0) await this.#restart(kept);
+    else this.#parts.onProgress();
   }
 
   /** Handles partitions that already have a new owner. Any open transaction is aborted as a whole. */
@@ -190,9 +228,7 @@ export class TaskSet {
   async recover(): Promise<void> {
     const { outputs, consumer } = this.#parts;
     const partitions = consumer.assignment();
-    consumer.pause(partitions);
-    // Let any batch in flight to `read` reach its old task, never a new one.
-    await new Promise(setImmediate);
+    await this.#pause(partitions);
     // Also close the tasks of lost partitions whose listener has not run yet. Otherwise:
     // 1. The transaction is aborted, including the output of such a task.
     // 2. The member has rejoined and owns the partition again. The next commit begins before `lost` runs.
@@ -200,10 +236,24 @@ export class TaskSet {
     await this.close();
     this.#paused.clear();
     await outputs.abort();
+    await this.#restart(partitions);
+  }
+
+  async #pause(partitions: readonly TopicPartition[]): Promise<void> {
+    this.#parts.consumer.pause(this.#heldPartitions(partitions));
+    // Let any batch in flight to `read` reach its old task, never a new one.
+    await new Promise(setImmediate);
+  }
+
+  /** Rewinds the paused partitions of closed tasks to their committed offsets, and starts new tasks for them. */
+  async #restart(partitions: readonly TopicPartition[]): Promise<void> {
+    const { consumer } = this.#parts;
     const committed = await committedOffsets(consumer, partitions);
     const heldPartitions = new Set(this.#heldPartitions(partitions));
     for (const [index, partition] of partitions.entries()) {
-      const offset = committed[index]?.offset ?? this.#firstRead.get(`${partition.topic}-${partition.partition}`);
+      const name = `${partition.topic}-${partition.partition}`;
+      this.#paused.delete(name);
+      const offset = committed[index]?.offset ?? this.#firstRead.get(name);
       if (offset !== undefined && heldPartitions.has(partition)) consumer.seek(partition, offset);
     }
     this.assigned([...heldPartitions]);
@@ -214,6 +264,7 @@ export class TaskSet {
     // Clear first. Closing a task during restoration rejects its start, which counts as a failure if the task is still
     // registered.
     this.#tasks.clear();
+    this.#inputs.clear();
     await Promise.all(tasks.map((task) => task.close()));
   }
 
@@ -223,9 +274,10 @@ export class TaskSet {
   }
 
   async #close(partitions: readonly TopicPartition[]): Promise<void> {
-    for (const id of new Set(partitions.map((partition) => this.#idOf(partition)))) {
+    for (const id of this.#idsOf(partitions)) {
       const task = this.#tasks.get(id);
       this.#tasks.delete(id);
+      this.#inputs.delete(id);
       await task?.close();
     }
     for (const { topic, partition } of partitions) {
@@ -245,6 +297,10 @@ export class TaskSet {
     if (ready.length === 0) return;
     for (const { topic, partition } of ready) this.#paused.delete(`${topic}-${partition}`);
     consumer.resume(ready);
+  }
+
+  #idsOf(partitions: readonly TopicPartition[]): readonly string[] {
+    return [...new Set(partitions.map((partition) => this.#idOf(partition)))];
   }
 
   #idOf({ topic, partition }: TopicPartition): string {

@@ -1,0 +1,182 @@
+/** Streams tasks that have only some of their inputs: after a rebalance, a deletion or added partitions. */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { BarnabasClient } from '@barnabas/client';
+import { Streams, StreamsBuilder } from '@barnabas/streams';
+import type { StreamsOptions } from '@barnabas/streams';
+import { startTestNode } from '../support/test-node';
+import type { RunningNode } from '../support/test-node';
+import { until } from '../support/until';
+
+const GUARANTEES = ['at_least_once', 'exactly_once_v2'] as const;
+const TOPICS = { web: 2, mobile: 6, 'shop-a': 2, 'shop-b': 2, out: 1 };
+
+let node: RunningNode;
+let directory: string;
+let client: BarnabasClient;
+let applicationId: string;
+let tests = 0;
+let failures: string[];
+let output: string[];
+let reading: Promise<void>;
+const running: Streams[] = [];
+
+beforeAll(async () => {
+  node = await startTestNode({ config: { 'group.consumer.heartbeat.interval.ms': 100 } });
+});
+afterAll(() => node.stop(1_000));
+
+beforeEach(async () => {
+  directory = fs.mkdtempSync(path.join(os.tmpdir(), 'streams-'));
+  client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
+  applicationId = `app-${++tests}`;
+  [failures, output] = [[], []];
+  await client.admin().createTopics(Object.entries(TOPICS).map(([name, partitions]) => ({ name, partitions })));
+  const reader = client.consumer({ isolationLevel: 'read_committed' });
+  await reader.assign([{ topic: 'out', partition: 0, position: 'earliest' }]);
+  reading = (async () => {
+    for await (const { value } of reader) output.push(String(value));
+  })();
+});
+
+afterEach(async () => {
+  for (const streams of running.splice(0)) await streams.close(5_000);
+  await client.close(1_000);
+  await reading;
+  const other = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
+  await other.admin().deleteTopics((await other.admin().listTopics()).map(({ name }) => name));
+  await other.close(1_000);
+  fs.rmSync(directory, { recursive: true, force: true });
+});
+
+type Build = (builder: StreamsBuilder) => void;
+
+async function start(instance: string, build: Build, more: Partial<StreamsOptions> = {}): Promise<Streams> {
+  const builder = new StreamsBuilder();
+  build(builder);
+  const streams = new Streams(builder.build(), {
+    applicationId,
+    client: { bootstrap: node.bootstrap ?? '' },
+    stateDir: path.join(directory, instance),
+    commitIntervalMs: 20,
+    metadataMaxAgeMs: 20,
+    ...more,
+  });
+  running.push(streams);
+  streams.failed.catch((error: Error) => failures.push(error.message));
+  await streams.start();
+  return streams;
+}
+
+async function send(topic: string, partition: number, value: string): Promise<void> {
+  const producer = client.producer();
+  await producer.send({ topic, partition, key: 'k', value });
+  await producer.close();
+}
+
+async function expectOutput(...values: string[]): Promise<void> {
+  await until(() => failures.length > 0 || values.every((value) => output.includes(value)));
+  expect(failures).toEqual([]);
+}
+
+async function whenSharedBy(count: number): Promise<void> {
+  await until(async () => {
+    const [group] = await client.admin().describeGroups([applicationId]);
+    const members = group?.members.filter(({ assignment }) => assignment.length > 0) ?? [];
+    return failures.length > 0 || (group?.state.toLowerCase() === 'stable' && members.length === count);
+  });
+}
+
+const concatenate: Build = (builder) =>
+  builder
+    .stream(/shop-.*/)
+    .groupByKey()
+    .reduce((all, value) => all + value, { name: 'all' })
+    .toStream()
+    .to('out');
+
+test.each(GUARANTEES)(
+  'loses no record when instances share the inputs of one task: %s',
+  async (processingGuarantee) => {
+    const merge: Build = (builder) => builder.stream(['web', 'mobile']).to('out');
+    const sent: string[] = [];
+    const sendRound = async (round: string) => {
+      for (const [topic, count] of Object.entries({ web: 2, mobile: 6 })) {
+        for (let partition = 0; partition < count; partition++) {
+          sent.push(`${round}:${topic}-${partition}`);
+          await send(topic, partition, `${round}:${topic}-${partition}`);
+        }
+      }
+    };
+    const first = await start('a', merge, { processingGuarantee });
+    await sendRound('alone');
+    await expectOutput(...sent);
+    // These records are buffered in the tasks that the rebalance closes.
+    first.pause();
+    await sendRound('buffered');
+    await until(() => first.metrics().recordsLagMax === 0);
+    const second = await start('b', merge, { processingGuarantee });
+    await whenSharedBy(2);
+    first.resume();
+    await sendRound('shared');
+    await expectOutput(...sent);
+    await second.close();
+    await sendRound('after');
+    await expectOutput(...sent);
+    expect(output.toSorted()).toEqual(sent.toSorted());
+  },
+);
+
+test.each(GUARANTEES)(
+  'continues when an input with uncommitted records is deleted: %s',
+  async (processingGuarantee) => {
+    const seen: string[] = [];
+    const copy: Build = (builder) =>
+      builder
+        .stream(/shop-.*/)
+        .peek((_key, value) => void seen.push(value))
+        .to('out');
+    const streams = await start('a', copy, { processingGuarantee, commitIntervalMs: 600_000 });
+    await send('shop-a', 0, 'a');
+    await send('shop-b', 0, 'b');
+    await until(() => seen.length === 2);
+    await client.admin().deleteTopics(['shop-b']);
+    await until(
+      async () => (await client.admin().describeGroups([applicationId]))[0]?.members[0]?.assignment.length === 2,
+    );
+    await send('shop-a', 0, 'c');
+    await until(() => failures.length > 0 || seen.includes('c'));
+    await streams.close();
+    await expectOutput('a', 'c');
+  },
+);
+
+test('a task with a store continues without a deleted input, and reads topics that match later', async () => {
+  const streams = await start('a', concatenate);
+  await send('shop-b', 0, 'b');
+  await expectOutput('b');
+  await client.admin().deleteTopics(['shop-b']);
+  await until(
+    async () => (await client.admin().describeGroups([applicationId]))[0]?.members[0]?.assignment.length === 2,
+  );
+  await send('shop-a', 0, 'a');
+  await expectOutput('ba');
+  await client.admin().createTopics([{ name: 'shop-c', partitions: 2 }]);
+  await send('shop-c', 0, 'c');
+  await expectOutput('bac');
+  await client.admin().createTopics([{ name: 'shop-b', partitions: 2 }]);
+  await send('shop-b', 0, 'B');
+  await expectOutput('bacB');
+  expect(streams.state).toBe('RUNNING');
+});
+
+test('a task with a store that lacks an input fails if the partition counts of its inputs differ', async () => {
+  const inputs = ['shop-a', 'shop-b', 'web'];
+  await start('a', (builder) => builder.stream(inputs).groupByKey().count({ name: 'counts', logging: false }));
+  await whenSharedBy(1);
+  await client.admin().createPartitions([{ name: 'shop-b', totalCount: 3 }]);
+  await client.admin().deleteTopics(['web']);
+  await until(() => failures.length > 0);
+  expect(failures[0]).toContain('partition counts differ: shop-a (2), shop-b (3)');
+});
