@@ -143,6 +143,22 @@ const PROGRAMS: Record<string, Program> = {
   'a compacted topic': sendWith({ 'cleanup.policy': 'compact' }),
   'an old timestamp': sendWith({ 'message.timestamp.before.max.ms': '1000' }),
   'min.insync.replicas above the replication factor': sendWith({ 'min.insync.replicas': '2' }),
+  'numbers with a sign': sendWith({ 'retention.ms': '+1000', 'segment.ms': '+1000' }),
+  'key validation of a record without a key': sendWith({ 'key.schema.validation': 'subject' }),
+  async 'settings that do not affect a test'(client) {
+    const admin = client.admin();
+    const set = (type: 'group' | 'client-metrics' | 'tenant', key: string, value: string) =>
+      admin.incrementalAlterConfigs([{ resource: { type, name: 'billing' }, ops: [{ key, value }] }]);
+    await set('group', 'consumer.session.timeout.ms', '50000');
+    await set('client-metrics', 'interval.ms', '60000');
+    await set('tenant', 'prefix', 'billing.');
+    await admin.alterHealing({ mode: 'paused' });
+    await admin.users().setPassword('ann', 'secret');
+    await admin.alterClientQuotas([{ entity: { user: 'ann' }, quotas: { producer_byte_rate: 1 } }]);
+    const [group] = await admin.describeConfigs([{ type: 'group', name: 'billing' }]);
+    const entry = group?.entries.find(({ key }) => key === 'consumer.session.timeout.ms');
+    return [entry?.value, entry?.source];
+  },
   'a disabled key index': (client) =>
     create(client, { 'key.index.enable': 'false' }).then(() => outcome(historyOf(client))),
   'invalid topic configurations': (client) =>
@@ -171,9 +187,7 @@ const UNSUPPORTED: Record<string, Program> = {
     await client.producer().send({ topic: 'typed', value: 'v' });
   },
   SQL: (client) => client.sql('SELECT 1').next(),
-  users: (client) => client.admin().users().setPassword('ann', 'secret'),
-  quotas: (client) =>
-    client.admin().alterClientQuotas([{ entity: { user: 'ann' }, quotas: { producer_byte_rate: 1 } }]),
+  'a list of users': (client) => client.admin().users().describe(),
   'two-phase commit': async (client) => (await openTransaction(client, 'v')).prepare(),
   'an unknown option': async () => new FakeCluster({ retentionMs: 1 } as never),
 };

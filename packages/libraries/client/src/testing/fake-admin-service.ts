@@ -1,4 +1,7 @@
-/** AdminService of a fake node. Topics and replica sets are modeled, and the quorum is a plain table. */
+/**
+ * AdminService of a fake node. Topics and replica sets are modeled. The quorum and the configurations of other resources
+ * are plain tables, so that a service's set-up code can run. Self-healing is always off.
+ */
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
@@ -108,6 +111,8 @@ function quorumHandlers(node: FakeNode, { quorum, clusterId, metadataOffset }: F
       node.unary('DescribeNodes', request, () => quorum.describeNodes()),
     describeHealing: (request: v1.DescribeHealingRequest) =>
       node.unary('DescribeHealing', request, () => v1.DescribeHealingResponse.create({ mode: v1.HealingMode.OFF })),
+    alterHealing: (request: v1.AlterHealingRequest) =>
+      node.unary('AlterHealing', request, () => ({ metadataOffset: metadataOffset() })),
     describeScrub: (request: v1.DescribeScrubRequest) => node.unary('DescribeScrub', request, () => ({ nodes: [] })),
     describeFeatures: (request: v1.DescribeFeaturesRequest) =>
       node.unary('DescribeFeatures', request, () => quorum.describeFeatures()),
@@ -157,9 +162,14 @@ function describeConfigs(ports: FakeAdminPorts, request: v1.DescribeConfigsReque
   };
 }
 
+const SOURCES = new Map([
+  [v1.ConfigResourceType.BROKER, v1.ConfigSource.DYNAMIC_BROKER_CONFIG],
+  [v1.ConfigResourceType.CLIENT_METRICS, v1.ConfigSource.DYNAMIC_CLIENT_METRICS_CONFIG],
+  [v1.ConfigResourceType.GROUP, v1.ConfigSource.DYNAMIC_GROUP_CONFIG],
+]);
+
 function toEntry({ type }: v1.ConfigResource, key: string, value: string): v1.ConfigEntry {
-  const isBroker = type === v1.ConfigResourceType.BROKER;
-  const source = isBroker ? v1.ConfigSource.DYNAMIC_BROKER_CONFIG : v1.ConfigSource.DYNAMIC_TOPIC_CONFIG;
+  const source = SOURCES.get(type) ?? v1.ConfigSource.DYNAMIC_TOPIC_CONFIG;
   return { key, value, source, readOnly: false, sensitive: false, documentation: '' };
 }
 
@@ -171,9 +181,6 @@ function alter(
 ): void {
   if (resource === undefined) throw new BarnabasError('INVALID_REQUEST', 'changes of what?');
   const isTopic = resource.type === v1.ConfigResourceType.TOPIC;
-  if (!isTopic && resource.type !== v1.ConfigResourceType.BROKER) {
-    throw unsupported(`changes to resources of type ${v1.ConfigResourceType[resource.type]}`);
-  }
   const table = ports.configs(resource);
   const written = ops.filter(({ type }) => type !== v1.AlterConfigOpType.DELETE);
   if (isTopic) checkTopicConfig(written.map(({ key, value }) => [key, value] as const));

@@ -3,7 +3,8 @@
  * It serves the real APIs over the local network of @barnabas/rpc, and every request can be intercepted.
  *
  * Each partition has a single copy: appended records are readable immediately and survive their broker. Sequence, size
- * and leadership checks match those of a real broker. A request for anything that is not modeled fails (unsupported.ts).
+ * and leadership checks match those of a real broker. A request for anything that is not modeled fails (unsupported.ts),
+ * but settings that only a missing feature would read, such as users and quotas, are stored.
  */
 import { assert, present } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
@@ -93,7 +94,8 @@ export class FakeCluster {
   readonly #topics = new Map<string, FakeTopic>();
   /** Topics that clients are no longer authorized to see. */
   readonly #hidden = new Set<string>();
-  readonly #brokerConfigs = new Map<string, Map<string, string>>();
+  /** The configurations of all resources but topics, by type and name. */
+  readonly #configs = new Map<string, Map<string, string>>();
   readonly #interceptors = new Set<Interceptor>();
   readonly #metadataChanged = new Listeners();
   readonly #leadershipChanged = new Listeners();
@@ -157,7 +159,7 @@ export class FakeCluster {
   /** Grows a topic to `totalCount` partitions. `replicaSets` places the new ones; the default is round-robin. */
   addPartitions(name: string, totalCount: number, replicaSets: readonly (readonly number[])[] = []): void {
     const { id: topicId, partitions } = this.#topic(name);
-    const factor = this.replicas.of(this.partition(name, 0)).before.length;
+    const factor = Math.min(this.replicas.of(this.partition(name, 0)).before.length, this.#brokers().length);
     const added = this.#placement(totalCount, factor).slice(partitions.length);
     for (const [index, replicas] of added.entries()) {
       const partition = { topic: name, topicId, partition: partitions.length };
@@ -422,8 +424,8 @@ export class FakeCluster {
       now: () => this.#options.timers?.now?.() ?? Date.now(),
       setting: (key) =>
         this.#topics.get(topic)?.configs.get(key) ??
-        this.#brokerConfigs.get(String(created.leader))?.get(brokerKeyOf(key)) ??
-        this.#brokerConfigs.get('')?.get(brokerKeyOf(key)),
+        this.#configsOf({ type: v1.ConfigResourceType.BROKER, name: String(created.leader) }).get(brokerKeyOf(key)) ??
+        this.#configsOf({ type: v1.ConfigResourceType.BROKER, name: '' }).get(brokerKeyOf(key)),
     });
     this.replicas.set(created, replicas);
     return created;
@@ -446,9 +448,8 @@ export class FakeCluster {
 
   #configsOf({ type, name }: v1.ConfigResource): Map<string, string> {
     if (type === v1.ConfigResourceType.TOPIC) return this.#topic(name).configs;
-    if (type !== v1.ConfigResourceType.BROKER) return new Map();
-    const existing = this.#brokerConfigs.get(name) ?? new Map<string, string>();
-    this.#brokerConfigs.set(name, existing);
+    const existing = this.#configs.get(`${type}/${name}`) ?? new Map<string, string>();
+    this.#configs.set(`${type}/${name}`, existing);
     return existing;
   }
 

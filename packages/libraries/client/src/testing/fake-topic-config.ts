@@ -2,11 +2,11 @@
  * Topic configuration in a fake cluster. The keys that decide whether and how a write is stored are enforced. The others
  * control storage and background work such as retention, so the fake acts as a cluster that has not run that work yet.
  */
-import { BarnabasError, checkRecords, setLogAppendTime, splitBatches } from '@barnabas/protocol';
+import { BarnabasError, checkRecords, decodeRecords, setLogAppendTime, splitBatches } from '@barnabas/protocol';
 import { unsupported } from './unsupported.js';
 
-const INTEGER = /^-?\d+$/;
-const COUNT = /^\d+$/;
+const INTEGER = /^[+-]?\d+$/;
+const COUNT = /^\+?\d+$/;
 const BOOLEAN = /^(true|false)$/i;
 const REPLICAS = /^[\d\s:,*]*$/;
 const VALIDATION = /^(none|subject|registered)$/;
@@ -33,7 +33,7 @@ const TOPIC_KEYS = new Map<string, RegExp>(
     'message.timestamp.after.max.ms': COUNT,
     'message.timestamp.before.max.ms': COUNT,
     'message.timestamp.type': /^(CreateTime|LogAppendTime)$/,
-    'min.cleanable.dirty.ratio': /^[\d.e-]+$/i,
+    'min.cleanable.dirty.ratio': /^[\d.e+-]+$/i,
     'min.compaction.lag.ms': COUNT,
     'min.insync.replicas': COUNT,
     'remote.log.copy.disable': BOOLEAN,
@@ -76,8 +76,14 @@ export function checkKeyIndex(topic: string, settings: TopicSettings): void {
 
 /** Throws if the topic rejects the batches. Stamps them in place if it uses LogAppendTime, and returns that time or -1. */
 export function admitBatches(batches: Buffer, settings: TopicSettings, nowMs: number): number {
-  for (const key of ['key.schema.validation', 'value.schema.validation']) {
-    if ((settings(key) ?? 'none') !== 'none') throw unsupported(key, 'INVALID_REQUEST');
+  for (const part of ['key', 'value'] as const) {
+    const key = `${part}.schema.validation`;
+    if ((settings(key) ?? 'none') === 'none') continue;
+    // A broker does not validate null.
+    const data = [...splitBatches(batches)].filter(({ header }) => !header.isControl);
+    if (data.some(({ bytes }) => decodeRecords(bytes).some((record) => record[part] !== null))) {
+      throw unsupported(key, 'INVALID_REQUEST');
+    }
   }
   const isStamped = settings('message.timestamp.type') === 'LogAppendTime';
   const isCompacted = settings('cleanup.policy')?.includes('compact') === true;
