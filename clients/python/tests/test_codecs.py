@@ -1,5 +1,6 @@
 """Values that a codec must keep or reject. The suite typed-values compares the languages."""
 
+import base64
 import json
 from dataclasses import dataclass
 from datetime import datetime, timezone
@@ -7,11 +8,14 @@ from decimal import Decimal
 from typing import Annotated, Any
 
 import pytest
+from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto
 from pydantic import BaseModel, Field
 
 from barnabas._avro_codec import AvroCodec
 from barnabas._codecs import Codec
 from barnabas._json_codec import JsonCodec
+from barnabas._protobuf_codec import ProtobufCodec
+from barnabas.v1.record_pb2 import Header
 
 
 @dataclass
@@ -92,6 +96,17 @@ def test_json_accepts_a_subclass_without_new_fields_and_a_model_with_hex_bytes()
 
     assert JsonCodec(Paid).encode(Tip(1)) == b'{"amount":1}'
     assert JsonCodec(Digest).encode(Digest(data=b"\xff")) == b'{"data":"ff"}'
+
+
+def test_protobuf_reads_a_message_that_has_moved_but_not_its_namesake() -> None:
+    def read(*others: DescriptorProto) -> Any:
+        outer = DescriptorProto(name="Outer", nested_type=[DescriptorProto(name="Header")])
+        writer = base64.b64encode(FileDescriptorProto(message_type=[outer, *others]).SerializeToString())
+        return ProtobufCodec(Header).decode(b"\4\0\0" + Header(key="a").SerializeToString(), writer.decode())
+
+    assert read() == Header(key="a")
+    with pytest.raises(ValueError, match=r"of type Outer\.Header"):
+        read(DescriptorProto(name="Header"))
 
 
 def test_avro_reads_a_decimal_with_the_scale_of_its_writer() -> None:

@@ -9,8 +9,10 @@ import pytest
 from pydantic import BaseModel
 
 from barnabas import Client, Record, SerializationError
+from barnabas._codecs import Source
 from barnabas.testing import Node, find_command
 from barnabas.v1 import record_pb2
+from barnabas.v1.schema_service_pb2 import SCHEMA_TYPE_JSON
 
 AVRO: dict[str, Any] = {
     "type": "record",
@@ -71,6 +73,36 @@ def test_a_schema_can_gain_an_optional_field(barnabas_client: Client, topic: str
     assert barnabas_client.serde(topic, Newer, avro=schema).decode(record).note == "new"
     with pytest.raises(SerializationError, match="has schema id"):
         record.json()
+
+
+class File(BaseModel):
+    data: bytes
+
+
+def register_as_release_0_2(client: Client, subject: str) -> bytes:
+    """Returns the header of its records."""
+    schema = {**File.model_json_schema(mode="serialization"), "additionalProperties": False}
+    text = json.dumps({"$schema": "https://json-schema.org/draft/2020-12/schema", **schema})
+    version = client.serde(subject, File)._publish(subject, SCHEMA_TYPE_JSON, Source(text), True)
+    return b"\0" + version.id.to_bytes(4, "big")
+
+
+def test_bytes_stay_text_under_the_schema_of_release_0_2(barnabas_client: Client, topic: str) -> None:
+    header = register_as_release_0_2(barnabas_client, f"{topic}-value")
+    existing = barnabas_client.serde(topic, File, register=False)
+    assert existing.encode(File(data=b"text")) == header + b'{"data":"text"}'
+    assert existing.decode(write(barnabas_client, topic, existing.encode(File(data=b"abcd")))).data == b"abcd"
+    with pytest.raises(SerializationError, match="utf-8"):
+        existing.encode(File(data=b"\xff"))
+    for register in (True, False):
+        assert (
+            barnabas_client.serde(topic, File, register=register).encode(File(data=b"\xff"))[5:] == b'{"data":"/w=="}'
+        )
+
+
+def test_a_key_keeps_the_bytes_of_release_0_2(barnabas_client: Client, topic: str) -> None:
+    header = register_as_release_0_2(barnabas_client, f"{topic}-key")
+    assert barnabas_client.serde(topic, File, key=True).encode(File(data=b"text")) == header + b'{"data":"text"}'
 
 
 def test_a_schema_mismatch_names_the_record(barnabas_client: Client, topic: str) -> None:

@@ -8,9 +8,11 @@ import io
 import json
 from typing import Any
 
+from ._adapter import Adapter
 from ._avro_reader import Reader
 from ._avro_schema import NamedRecord, NamedSymbol, Node, Schema, short_name
-from ._codecs import Source, members, nodes_in, optional_module
+from ._codecs import Source, members, optional_module
+from ._round_trip import RoundTrip
 from .v1 import schema_service_pb2 as schemas
 
 
@@ -21,10 +23,11 @@ class AvroCodec:
         self._fastavro = optional_module("fastavro", "avro")
         self._text = schema if isinstance(schema, str) else json.dumps(schema)
         is_plain = kind in (dict, list, str, bytes, int, float, bool)
-        self._adapter = None if is_plain else optional_module("pydantic", "avro").TypeAdapter(kind)
-        nodes = nodes_in(None if self._adapter is None else self._adapter.core_schema)
-        self._classes = {node["cls"] for node in nodes if node.get("type") in ("dataclass", "model", "enum")}
-        self._adapters: dict[Any, Any] = {}
+        self._adapter = None if is_plain else Adapter(kind, "avro")
+        self._round_trip = None if self._adapter is None else RoundTrip(self._adapter, is_json=False)
+        nodes = [] if self._adapter is None else self._adapter.of_type("dataclass", "model", "enum")
+        self._classes = {node["cls"] for node in nodes}
+        self._adapters: dict[Any, Adapter] = {}
         self._schema = Schema(self._text, {one.__name__ for one in self._classes})
         self.name: str | None = self._schema.root.get("name")
         self._writers: dict[str, Schema] = {}
@@ -33,8 +36,26 @@ class AvroCodec:
         return Source(self._text)
 
     def encode(self, value: Any) -> bytes:
+        payload = self._write(value)
+        if self._round_trip is not None and self._round_trip.is_needed:
+            try:
+                received = self._read(payload)
+            except Exception:  # The class is only for writing, and decoding with it fails too.
+                return payload
+            self._round_trip.check(value, received)
+            self._round_trip.check_payload(value, received, payload, self._write, self._read, self._parse)
+        return payload
+
+    def _read(self, payload: bytes) -> Any:
+        return self.decode(payload, self._text)
+
+    def _parse(self, payload: bytes) -> Any:
+        return self._fastavro.schemaless_reader(io.BytesIO(payload), self._schema.parsed)
+
+    def _write(self, value: Any) -> bytes:
         if self._adapter is not None:
-            value = _with_names(self._adapter.dump_python(value, by_alias=True, warnings="error"), value)
+            dumped = self._adapter.pydantic.dump_python(value, by_alias=True, warnings="error")
+            value = _with_names(dumped, value, self._adapter)
         output = io.BytesIO()
         self._fastavro.schemaless_writer(
             output, self._schema.parsed, self._schema.check(self._schema.root, value, "value")
@@ -44,10 +65,10 @@ class AvroCodec:
     def decode(self, payload: bytes, writer: str) -> Any:
         written = self._writer(writer)
         if written is self._schema and not written.has_choices:
-            value = self._fastavro.schemaless_reader(io.BytesIO(payload), written.parsed)
+            value = self._parse(payload)
         else:
             value = Reader(payload, self._identify).read(self._schema.root, written.root, "value")
-        return value if self._adapter is None else self._adapter.validate_python(value)
+        return value if self._adapter is None else self._adapter.validate(value)
 
     def written_name(self, payload: bytes, writer: str) -> str | None:
         return Reader(payload, self._identify).branch(self._writer(writer).root).get("name")
@@ -65,7 +86,8 @@ class AvroCodec:
         if len(instances := self._instances(named, value)) == 1:
             return instances[0]
         with contextlib.suppress(ValueError):
-            chosen = self._schema.choose(union, value if self._adapter is None else _as_fields(value), "value")[0]
+            fields = value if self._adapter is None else _as_fields(value, self._adapter)
+            chosen = self._schema.choose(union, fields, "value")[0]
             if chosen is branch or chosen["type"] == "string":
                 return value
         # Classes with other names can still differ in their fields, such as a Literal.
@@ -76,34 +98,36 @@ class AvroCodec:
         instances = []
         for kind in classes:
             if kind not in self._adapters:
-                self._adapters[kind] = optional_module("pydantic", "avro").TypeAdapter(kind)
+                self._adapters[kind] = Adapter(kind, "avro")
             with contextlib.suppress(ValueError):
-                instances.append(self._adapters[kind].validate_python(value))
+                instances.append(self._adapters[kind].validate(value))
         return instances
 
 
-def _as_fields(value: Any) -> Any:
+def _as_fields(value: Any, adapter: Adapter) -> Any:
     """Replaces the instances within a partly converted value by their fields."""
     if (own := members(value)) is not None:
-        return NamedRecord(type(value).__name__, _as_fields(own))
+        return NamedRecord([type(value).__name__], _as_fields(own, adapter))
     if isinstance(value, dict):
-        return {key: _as_fields(one) for key, one in value.items()}
-    return [_as_fields(one) for one in value] if isinstance(value, list) else _with_names(value, value)
+        return {key: _as_fields(one, adapter) for key, one in value.items()}
+    return (
+        [_as_fields(one, adapter) for one in value] if isinstance(value, list) else _with_names(value, value, adapter)
+    )
 
 
-def _with_names(dumped: Any, original: Any) -> Any:
+def _with_names(dumped: Any, original: Any, adapter: Adapter) -> Any:
     """Restores the names of classes, which pydantic's output lacks."""
     if isinstance(dumped, enum.Enum):
         return NamedSymbol(type(dumped).__name__, dumped.value) if isinstance(dumped.value, str) else dumped.value
     if isinstance(dumped, dict):
         own = members(original)
         if getattr(original, "__pydantic_root_model__", False):
-            return _with_names(dumped, original.root)
+            return _with_names(dumped, original.root, adapter)
         originals = own or (original if isinstance(original, dict) else {})
-        fields = {key: _with_names(one, originals.get(key)) for key, one in dumped.items()}
-        return fields if own is None else NamedRecord(type(original).__name__, fields)
+        fields = {key: _with_names(one, originals.get(key), adapter) for key, one in dumped.items()}
+        return fields if own is None else NamedRecord([one.__name__ for one in adapter.lineage(type(original))], fields)
     if isinstance(dumped, list | tuple):
         is_aligned = isinstance(original, list | tuple) and len(original) == len(dumped)
-        items = [_with_names(one, original[index] if is_aligned else None) for index, one in enumerate(dumped)]
+        items = [_with_names(one, original[index] if is_aligned else None, adapter) for index, one in enumerate(dumped)]
         return tuple(items) if isinstance(dumped, tuple) else items
     return dumped

@@ -19,21 +19,21 @@ Node = dict[str, Any]
 
 
 class NamedRecord(dict[str, Any]):
-    """The fields of an instance, and the name of its class."""
+    """The fields of an instance, and the names of its class and of the bases that it may be written as."""
 
-    def __init__(self, name: str, fields: Mapping[str, Any]) -> None:
+    def __init__(self, names: Sequence[str], fields: Mapping[str, Any]) -> None:
         super().__init__(fields)
-        self.name = name
+        self.names = names
 
 
 class NamedSymbol(str):
     """The value of an enum member, and the name of its class."""
 
-    name: str
+    names: Sequence[str]
 
     def __new__(cls, name: str, symbol: str) -> NamedSymbol:
         self = super().__new__(cls, symbol)
-        self.name = name
+        self.names = [name]
         return self
 
 
@@ -93,8 +93,8 @@ class Schema:
 
     def _record(self, node: Node, value: Mapping[str, Any], path: str) -> dict[str, Any]:
         name = short_name(node)
-        if isinstance(value, NamedRecord) and value.name != name and name in self._class_names:
-            raise ValueError(f"{path} is a {value.name}, but would be read as a {name}")
+        if isinstance(value, NamedRecord) and name not in value.names and name in self._class_names:
+            raise ValueError(f"{path} is a {value.names[0]}, but would be read as a {name}")
         if unknown := value.keys() - node["fields"].keys():
             raise ValueError(f"{path} has the fields {sorted(map(str, unknown))}, which {node['name']} lacks")
         checked = {}
@@ -128,7 +128,8 @@ class Schema:
                     return branch, self.check(branch, value[1], path)
         candidates = [one for one in branches if (one["type"] == "null") == (value is None)]
         if isinstance(value, NamedRecord | NamedSymbol):
-            candidates = [one for one in candidates if short_name(one) == value.name] or candidates
+            named = ([one for one in candidates if short_name(one) == name] for name in value.names)
+            candidates = next(filter(None, named), candidates)
         elif isinstance(value, str):  # It must not become a member of an enum class.
             candidates = [one for one in candidates if short_name(one) not in self._class_names] or candidates
         if len(candidates) == 1:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import base64
-import enum
+import copy
 import functools
 import json
-import math
 from collections.abc import Callable
 from typing import Any
 
-from ._codecs import Source, members, nodes_in, optional_module
+from ._adapter import Adapter
+from ._codecs import Source, nodes_in, optional_module
+from ._round_trip import RoundTrip
 from .v1 import schema_service_pb2 as schemas
 
 Node = dict[str, Any]
@@ -20,16 +21,20 @@ class JsonCodec:
     type = schemas.SCHEMA_TYPE_JSON
 
     def __init__(self, kind: Any) -> None:
-        self._adapter = optional_module("pydantic", "json").TypeAdapter(kind)
+        self._adapter = Adapter(kind, "json")
+        self._round_trip = RoundTrip(self._adapter, is_json=True)
         self._core = optional_module("pydantic_core", "json")
-        self._schema: Node = self._adapter.json_schema(mode="serialization")
+        self._schema_error: Exception | None = None
+        try:
+            self._schema: Node = self._adapter.pydantic.json_schema(mode="serialization")
+        except optional_module("pydantic", "json").PydanticInvalidForJsonSchema as error:
+            self._schema, self._schema_error = {}, error  # Only a writer needs the schema.
         self.name: str | None = _branches(self._schema, self._schema)[0].get("title")
         # Only a closed object can gain an optional property without breaking backward compatibility.
         for one in (self._schema, *self._schema.get("$defs", {}).values()):
             if "properties" in one:
                 one.setdefault("additionalProperties", False)
-        core_nodes = list(nodes_in(self._adapter.core_schema))
-        self._classes = {node["cls"] for node in core_nodes if node.get("type") in ("dataclass", "model")}
+        core_nodes = self._adapter.nodes
         is_hex = any(node.get("ser_json_bytes") == "hex" for node in core_nodes)
         self._has_bytes = not is_hex and any(_is_text_bytes(node) for node in nodes_in(self._schema))
         self._has_json_serializers = any(
@@ -42,7 +47,17 @@ class JsonCodec:
         self._schema["title"] = self.name
         return self
 
+    def legacy(self) -> JsonCodec | None:
+        """The codec for the schema that release 0.2 derived, if that differs: it has bytes as UTF-8 text."""
+        if not self._has_bytes:
+            return None
+        codec = copy.copy(self)
+        codec._has_bytes = False
+        return codec
+
     def source(self) -> Source:
+        if self._schema_error is not None:
+            raise self._schema_error
         schema = json.loads(json.dumps(self._schema))
         nodes = list(nodes_in(schema)) if self._has_bytes else []
         for node in [node for node in nodes if isinstance(node.get("default"), str)]:
@@ -55,55 +70,67 @@ class JsonCodec:
         return Source(json.dumps({"$schema": "https://json-schema.org/draft/2020-12/schema", **schema}))
 
     def encode(self, value: Any) -> bytes:
-        if self._has_bytes:
-            payload = self._core.to_json(_convert(self._schema, self._schema, self._dump(value), _to_base64))
-        else:
-            payload = self._adapter.dump_json(value, by_alias=True, warnings="error")
+        payload = self._write(value)
         # pydantic does not validate when it serializes, so read the payload as a consumer would.
         try:
             received = self._read(payload)
-        except ValueError:
-            _check_unchanged(value, value, "value", self._classes)
-            if not self._is_one_way:
+        except Exception as error:
+            self._round_trip.check(value, None)
+            # Any other error says nothing about the value. For example, a validator needs a context.
+            if isinstance(error, ValueError) and not self._is_one_way:
                 raise
         else:
-            _check_unchanged(value, received, "value", self._classes)
-        return bytes(payload)
+            self._round_trip.check(value, received)
+            self._round_trip.check_payload(value, received, payload, self._write, self._read, json.loads)
+        return payload
 
     def decode(self, payload: bytes, writer: str) -> Any:
-        has_text_bytes = _describe(writer)[1]
+        _, has_text_bytes, keys = _describe(writer)
         try:
-            return self._read(payload, has_text_bytes)
+            return self._read(payload, has_text_bytes, keys)
         except ValueError:
             # Go writes null for an empty slice.
             filled = _convert(self._schema, self._schema, json.loads(payload), _empty_for_null)
-        return self._read(json.dumps(filled).encode(), has_text_bytes)
+        return self._read(json.dumps(filled).encode(), has_text_bytes, keys)
 
     def written_name(self, payload: bytes, writer: str) -> str | None:
         return _describe(writer)[0]
 
+    def _write(self, value: Any) -> bytes:
+        if self._has_bytes:
+            return bytes(self._core.to_json(_convert(self._schema, self._schema, self._dump(value), _to_base64)))
+        return bytes(self._adapter.pydantic.dump_json(value, by_alias=True, warnings="error"))
+
     def _dump(self, value: Any) -> Any:
         try:
-            return self._adapter.dump_python(value, mode="json", by_alias=True, warnings="error")
+            return self._adapter.pydantic.dump_python(value, mode="json", by_alias=True, warnings="error")
         except ValueError as error:
             # JSON mode fails for bytes that are not UTF-8. Python mode keeps them, but skips JSON-only serializers.
             if self._has_json_serializers:
                 raise ValueError(f"{error}. Next to JSON-only serializers, declare bytes as Base64Bytes") from error
-            return self._adapter.dump_python(value, by_alias=True, warnings="error")
+            return self._adapter.pydantic.dump_python(value, by_alias=True, warnings="error")
 
-    def _read(self, payload: bytes, has_text_bytes: bool = False) -> Any:
-        if has_text_bytes or not self._has_bytes:
-            return self._adapter.validate_json(payload)
-        plain = _convert(self._schema, self._schema, json.loads(payload), _from_base64)
-        return self._adapter.validate_python(plain, strict=False)
+    def _read(self, payload: bytes, has_text_bytes: bool = False, writer_keys: frozenset[str] = frozenset()) -> Any:
+        adapter = self._adapter
+        if self._has_bytes and not has_text_bytes:
+            plain = _convert(self._schema, self._schema, json.loads(payload), _from_base64)
+            return adapter.validator.validate_python(adapter.as_input(plain, writer_keys), strict=False)
+        if (
+            adapter.rewrites_input
+            and (rewritten := adapter.as_input(plain := json.loads(payload), writer_keys)) != plain
+        ):
+            payload = json.dumps(rewritten).encode()
+        return adapter.validator.validate_json(payload)
 
 
 @functools.lru_cache(maxsize=1024)
-def _describe(writer: str) -> tuple[str | None, bool]:
-    """Returns a schema's title, and whether its records have bytes as UTF-8 text, as pydantic itself writes them."""
+def _describe(writer: str) -> tuple[str | None, bool, frozenset[str]]:
+    """Returns a schema's title, whether it has bytes as UTF-8 text, as pydantic writes them, and its property names."""
     schema = json.loads(writer)
     title = schema.get("title") if isinstance(schema, dict) else None
-    return title, any(_is_text_bytes(node) for node in nodes_in(schema))
+    nodes = list(nodes_in(schema))
+    keys = frozenset(key for node in nodes if isinstance(node.get("properties"), dict) for key in node["properties"])
+    return title, any(map(_is_text_bytes, nodes)), keys
 
 
 def _is_text_bytes(node: Node) -> bool:
@@ -115,53 +142,12 @@ def _is_one_way(node: Node) -> bool:
     serialization = node.get("serialization")
     return bool(
         node.get("serialization_exclude")
+        or node.get("init_only")
         or node.get("computed_fields")
         or node.get("serialization_alias") != node.get("validation_alias")
         or node.get("type") in ("function-before", "function-plain", "json")
         or (isinstance(serialization, dict) and "function" in serialization)
     )
-
-
-def _check_unchanged(sent: Any, received: Any, path: str, declared: set[Any]) -> None:
-    """Compares the parts that JSON loses silently. Other differences come from the class's own validators."""
-    if isinstance(sent, str) and isinstance(received, bytes):
-        raise ValueError(f"{path} is text, but would be read as bytes")
-    if type(sent) in (str, int, bool) or sent is None:
-        return
-    if isinstance(sent, float) and not math.isfinite(sent):
-        raise ValueError(f"{path} is {sent}, which JSON cannot represent")
-    if isinstance(sent, bytes) and isinstance(received, str):
-        raise ValueError(f"{path} has bytes, but would be read as text. Declare it as bytes")
-    if isinstance(sent, bytes) and isinstance(received, bytes) and sent != received:
-        raise ValueError(f"{path} would be read as other bytes")
-    own, other = members(sent), members(received)
-    if own is not None and other is not None:
-        adds_nothing = type(sent) not in declared and isinstance(sent, type(received)) and own.keys() == other.keys()
-        is_other_class = _origin(sent) is not _origin(received) and not adds_nothing
-    else:
-        is_other_class = (
-            isinstance(sent, enum.Enum) and isinstance(received, enum.Enum) and type(sent) is not type(received)
-        )
-    if is_other_class:
-        raise ValueError(
-            f"{path} is a {type(sent).__name__}, but would be read as a {type(received).__name__}."
-            " Use a union whose classes differ in a Literal field, or a list of event types"
-        )
-    sent, received = sent if own is None else own, received if other is None else other
-    if isinstance(sent, dict):
-        for key, one in sent.items():
-            _check_unchanged(
-                one, received.get(key, one) if isinstance(received, dict) else one, f"{path}.{key}", declared
-            )
-    elif isinstance(sent, list | tuple | set | frozenset):
-        is_aligned = isinstance(received, list | tuple) and len(received) == len(sent)
-        for index, one in enumerate(sent):
-            _check_unchanged(one, received[index] if is_aligned else one, f"{path}[{index}]", declared)
-
-
-def _origin(value: Any) -> Any:
-    """The class of a value, without the parameters of a generic model."""
-    return getattr(value, "__pydantic_generic_metadata__", {}).get("origin") or type(value)
 
 
 def _branches(root: Node, node: Any) -> list[Node]:

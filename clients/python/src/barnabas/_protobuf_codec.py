@@ -20,6 +20,7 @@ class ProtobufCodec:
         self._kind = kind
         self.name: str | None = kind.DESCRIPTOR.full_name
         self._local_name: str = kind.DESCRIPTOR.full_name.removeprefix(f"{kind.DESCRIPTOR.file.package}.")
+        self._own_file = base64.b64encode(kind.DESCRIPTOR.file.serialized_pb).decode()
 
     def source(self) -> Source:
         def of(file: Any) -> Source:
@@ -47,7 +48,7 @@ class ProtobufCodec:
         data = io.BytesIO(payload)
         _, name = _message_name(writer, _read_path(data))
         # Protobuf would parse another message type without an error. The package may differ, as it is not on the wire.
-        if name != self._local_name:
+        if name != self._local_name and not _has_moved(writer, name, self._own_file, self._local_name):
             raise ValueError(f"it is a message of type {name}, not {self.name}")
         return self._kind.FromString(data.read())
 
@@ -70,6 +71,22 @@ def _message_name(writer: str, path: tuple[int, ...]) -> tuple[str, str]:
         names.append(message.name)
         messages = message.nested_type
     return file.package, ".".join(names)
+
+
+@functools.lru_cache(maxsize=1024)
+def _has_moved(writer: str, written: str, reader: str, wanted: str) -> bool:
+    """Whether the message was moved into or out of another one, so that neither file has both names."""
+    is_same_end = written.endswith(f".{wanted}") or wanted.endswith(f".{written}")
+    return is_same_end and not _declares(writer, wanted) and not _declares(reader, written)
+
+
+def _declares(file: str, local_name: str) -> bool:
+    messages = FileDescriptorProto.FromString(base64.b64decode(file)).message_type
+    for name in local_name.split("."):
+        if (message := next((one for one in messages if one.name == name), None)) is None:
+            return False
+        messages = message.nested_type
+    return True
 
 
 def _read_path(data: io.BytesIO) -> tuple[int, ...]:

@@ -33,7 +33,8 @@ class _EventType:
     kind: Any
     codec: Codec
     subject: str
-    header: bytes | None = None
+    writer: tuple[bytes, Codec] | None = None
+    """The header of each record, and the codec for the schema that it names."""
 
 
 class Serde(Generic[T]):
@@ -62,15 +63,13 @@ class Serde(Generic[T]):
     def encode(self, value: T) -> bytes:
         """Raises SerializationError if the value does not match. The first call registers the schema."""
         own = self._type_of(value)
-        try:
-            payload = own.codec.encode(value)
-        except Exception as error:
-            raise SerializationError(f'Cannot encode a {self._part} for subject "{own.subject}": {error}') from error
-        if own.header is None:
-            schema_id = self._publish(own.subject, own.codec.type, own.codec.source()).id
-            indexes = own.codec.indexes(self._writer(schema_id).text) if isinstance(own.codec, ProtobufCodec) else b""
-            own.header = b"\0" + schema_id.to_bytes(4, "big") + indexes
-        return own.header + payload
+        if own.writer is None:
+            payload = self._encode(own.subject, own.codec, value)  # An invalid value registers nothing.
+            header, codec = own.writer = self._new_writer(own)
+            if codec is own.codec:
+                return header + payload
+        header, codec = own.writer
+        return header + self._encode(own.subject, codec, value)
 
     def decode(self, record: Record) -> T:
         """Raises SerializationError if the record does not match, or is a tombstone."""
@@ -89,6 +88,40 @@ class Serde(Generic[T]):
             place = f'topic "{record.topic}", partition {record.partition}, offset {record.offset}'
             raise SerializationError(f"Cannot decode the {self._part} at {place}: {error}") from error
         return value
+
+    def _encode(self, subject: str, codec: Codec, value: T) -> bytes:
+        try:
+            return codec.encode(value)
+        except Exception as error:
+            raise SerializationError(f'Cannot encode a {self._part} for subject "{subject}": {error}') from error
+
+    def _new_writer(self, own: _EventType) -> tuple[bytes, Codec]:
+        version, codec = self._version_of(own.subject, own.codec)
+        indexes = codec.indexes(self._writer(version.id).text) if isinstance(codec, ProtobufCodec) else b""
+        return b"\0" + version.id.to_bytes(4, "big") + indexes, codec
+
+    def _version_of(self, subject: str, codec: Codec) -> tuple[schemas.SchemaVersion, Codec]:
+        """Uses the schema that release 0.2 derived if the subject has it, and cannot get the current one."""
+        legacy = codec.legacy() if isinstance(codec, JsonCodec) else None
+        # A new id would move each key to another partition.
+        if legacy is not None and self._part == "key":
+            for one in (codec, legacy):
+                if (version := self._find(subject, one)) is not None:
+                    return version, one
+        try:
+            return self._publish(subject, codec.type, codec.source(), self._register), codec
+        except BarnabasError as error:
+            if legacy is None or error.retriable or (version := self._find(subject, legacy)) is None:
+                raise
+            return version, legacy
+
+    def _find(self, subject: str, codec: Codec) -> schemas.SchemaVersion | None:
+        try:
+            return self._publish(subject, codec.type, codec.source(), False)
+        except BarnabasError as error:
+            if error.retriable:
+                raise
+            return None
 
     def _type_of(self, value: T) -> _EventType:
         for one in self._types:
@@ -114,7 +147,7 @@ class Serde(Generic[T]):
         return f"{name} is not among the given event types: {', '.join(str(one.codec.name) for one in self._types)}"
 
     def _must_register(self, value: T) -> bool:
-        return self._type_of(value).header is None
+        return self._type_of(value).writer is None
 
     def _must_fetch(self, record: Record) -> bool:
         return _schema_id((record.key if self._part == "key" else record.value) or b"") not in self._writers
@@ -125,18 +158,20 @@ class Serde(Generic[T]):
             self._writers[schema_id] = self._call(_GET, request, f"fetch schema {schema_id}").schema
         return self._writers[schema_id]
 
-    def _publish(self, subject: str, kind: schemas.SchemaType, source: Source) -> schemas.SchemaVersion:
+    def _publish(self, subject: str, kind: schemas.SchemaType, source: Source, register: bool) -> schemas.SchemaVersion:
         """An imported file is registered under its path, as Confluent's serializers do."""
         schema = schemas.Schema(type=kind, text=source.text)
         for name, imported in source.imports.items():
-            schema.references.add(name=name, subject=name, version=self._publish(name, kind, imported).version)
+            schema.references.add(
+                name=name, subject=name, version=self._publish(name, kind, imported, register).version
+            )
         # Registering a known Protobuf file could add a version that differs only in its message indexes.
-        if not self._register or kind == schemas.SCHEMA_TYPE_PROTOBUF:
+        if not register or kind == schemas.SCHEMA_TYPE_PROTOBUF:
             try:
                 lookup = schemas.LookupSchemaRequest(subject=subject, schema=schema)
                 return self._call(_LOOK_UP, lookup, f'find the schema in subject "{subject}"').version
             except BarnabasError as error:
-                if not self._register or error.code != "RESOURCE_NOT_FOUND":
+                if not register or error.code != "RESOURCE_NOT_FOUND":
                     raise
         request = schemas.RegisterSchemaRequest(subject=subject, schema=schema)
         return self._call(_REGISTER, request, f'register a schema for subject "{subject}"').version

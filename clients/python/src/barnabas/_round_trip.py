@@ -1,0 +1,211 @@
+"""Rejects a value that its own class would read as another one.
+
+A class may exclude, mask or normalize a field on purpose. Such a rule changes nothing when it is applied again, unlike
+a conversion without an inverse.
+"""
+
+from __future__ import annotations
+
+import enum
+import math
+from collections import Counter, defaultdict
+from collections.abc import Callable
+from datetime import datetime
+from typing import Any
+
+from ._adapter import Adapter, Field, Layout, Node
+from ._codecs import members, nodes_in
+
+_TEXT_RULES = ("strip_whitespace", "to_lower", "to_upper", "str_strip_whitespace", "str_to_lower", "str_to_upper")
+_TIME_FORMATS = ("ser_json_temporal", "ser_json_timedelta")
+
+
+class RoundTrip:
+    def __init__(self, adapter: Adapter, *, is_json: bool) -> None:
+        nodes = adapter.nodes
+        self._adapter = adapter
+        self._is_json = is_json
+        self._writes_non_finite = any(node.get("ser_json_inf_nan") in ("strings", "constants") for node in nodes)
+        self._is_polymorphic = any(node.get("polymorphic_serialization") is True for node in nodes)
+        # A serializer's "function" is the function itself, and a validator's is a dictionary.
+        self._has_validators = any(
+            isinstance(node.get("function"), dict) and "function" in node["function"] for node in nodes
+        ) or any(node.get(key) for node in nodes for key in ("post_init", "custom_init", *_TEXT_RULES))
+        self._may_normalize = self._has_validators and not any(map(_has_serializer, adapter.of_type("model")))
+        self._converts = (
+            self._has_validators
+            or adapter.rewrites_input
+            or adapter.validator is not adapter.pydantic
+            or any(_has_serializer(node) or any(key in node for key in _TIME_FORMATS) for node in nodes)
+        )
+        self._fragile = {
+            id(one) for layout in adapter.layouts.values() for one in layout.fields if _is_fragile(layout, one)
+        }
+        self._duck_typed = {
+            id(one)
+            for layout in adapter.layouts.values()
+            for one in layout.fields
+            if any(map(_is_duck_typed, nodes_in(one.node)))
+        }
+        self.is_needed = (
+            self._converts
+            or self._is_polymorphic
+            or bool(self._fragile or self._duck_typed)
+            or any(node.get("serialization_exclude_if") for node in nodes)
+        )
+        """Whether the class itself can change a value, apart from the format."""
+
+    def check_payload(
+        self,
+        value: Any,
+        received: Any,
+        payload: bytes,
+        write: Callable[[Any], bytes],
+        read: Callable[[bytes], Any],
+        parse: Callable[[bytes], Any],
+    ) -> None:
+        """Compares the payload with that of the received value, which ignores all that the class omits on purpose."""
+        if not self._converts:
+            return
+        try:
+            if (rewritten := write(received)) == payload:
+                return
+        except Exception:  # A serializer or computed field needs state that is not written.
+            return
+        first, second = _scalars(parse(payload)), _scalars(parse(rewritten))
+        changed = [path for path in {**first, **second} if first[path] != second[path]]
+        if changed and self._may_normalize:
+            try:
+                third = _scalars(parse(write(read(rewritten))))
+                changed = [path for path in changed if second[path] != third[path]]
+            except ValueError:
+                pass
+        if changed:  # Rules that use the clock or random numbers differ in each run.
+            first_again, second_again = _scalars(parse(write(value))), _scalars(parse(write(read(payload))))
+            changed = [one for one in changed if (first[one], second[one]) == (first_again[one], second_again[one])]
+        computed = {key for layout in self._adapter.layouts.values() for key in layout.computed}
+        for path in changed:
+            if computed.isdisjoint(path):
+                raise ValueError(
+                    f"{'.'.join(('value', *path))} would be read as another value. Give its serializer a validator"
+                    " that reverses it, or convert it before you create the value"
+                )
+
+    def check(self, sent: Any, received: Any, path: str = "value", is_duck_typed: bool = False) -> None:
+        """Compares the parts that a payload does not show. `received` is None if the class cannot read it."""
+        if self._is_json:
+            self._check_json_scalar(sent, received, path)
+        if type(sent) in (str, int, float, bool) or sent is None:
+            return
+        if (own := members(sent)) is not None:
+            self._check_instance(sent, own, received, path, is_duck_typed)
+        elif isinstance(sent, dict):
+            for key, one in sent.items():
+                other = received.get(key) if isinstance(received, dict) else None
+                self.check(one, other, f"{path}.{key}", is_duck_typed)
+        elif isinstance(sent, list | tuple | set | frozenset):
+            is_aligned = isinstance(received, list | tuple) and len(received) == len(sent)
+            for index, one in enumerate(sent):
+                self.check(one, received[index] if is_aligned else None, f"{path}[{index}]", is_duck_typed)
+
+    def _check_json_scalar(self, sent: Any, received: Any, path: str) -> None:
+        if isinstance(sent, str) and isinstance(received, bytes):
+            raise ValueError(f"{path} is text, but would be read as bytes")
+        if type(sent) in (str, int, bool) or sent is None:
+            return
+        if isinstance(sent, float) and not math.isfinite(sent):
+            if not (self._writes_non_finite and isinstance(received, float) and str(received) == str(float(sent))):
+                raise ValueError(f"{path} is {sent}, which JSON cannot represent")
+        elif isinstance(sent, bytes) and isinstance(received, str):
+            raise ValueError(f"{path} has bytes, but would be read as text. Declare it as bytes")
+        elif isinstance(sent, bytes) and isinstance(received, bytes) and sent != received:
+            raise ValueError(f"{path} would be read as other bytes")
+        elif isinstance(sent, enum.Enum) and isinstance(received, enum.Enum) and type(sent) is not type(received):
+            raise _other_class(sent, received, path)
+        elif _is_naive(sent) and isinstance(received, datetime) and received.tzinfo and not self._has_validators:
+            raise ValueError(f"{path} has no time zone, but would be read with one. Use an aware datetime")
+
+    def _may_be_read_as(self, sent: Any, received: Any) -> bool:
+        kinds = {type(received), _origin(received)}
+        return _origin(sent) in kinds or not kinds.isdisjoint(self._adapter.lineage(type(sent)))
+
+    def _check_instance(self, sent: Any, own: dict[str, Any], received: Any, path: str, is_duck_typed: bool) -> None:
+        other = members(received)
+        if other is not None and self._is_json and not self._may_be_read_as(sent, received):
+            raise _other_class(sent, received, path)
+        if other is not None and (is_duck_typed or self._is_polymorphic) and own.keys() - other.keys():
+            raise _other_class(sent, received, path)
+        kinds = type(sent if other is None else received).__mro__
+        layout = next((self._adapter.layouts[one] for one in kinds if one in self._adapter.layouts), None)
+        if layout is None or (other is None and received is not None):  # A root model, or an instance in Any.
+            self.check(own, received if other is None else other, path, is_duck_typed)
+            return
+        extras = getattr(sent, "__pydantic_extra__", None) or {}
+        if hidden := extras.keys() & layout.keys:
+            raise ValueError(f"{path} has the extra fields {sorted(hidden)}, which would replace declared ones")
+        self.check(extras, getattr(received, "__pydantic_extra__", None), path)
+        for field in layout.fields:
+            if field.key is None:
+                continue
+            one, back, place = (
+                getattr(sent, field.name, None),
+                getattr(received, field.name, None),
+                f"{path}.{field.key}",
+            )
+            if (is_omitted := field.node.get("serialization_exclude_if")) and is_omitted(one):
+                if other is not None and repr(one) != repr(back) and one != back:
+                    raise ValueError(f"{place} is omitted by exclude_if, but would be read as its default {back!r:.80}")
+                continue
+            if other is not None and id(field) in self._fragile and one != back:
+                raise ValueError(f"{path}.{field.name} would be read as another value. Give each field its own alias")
+            self.check(one, back, place, id(field) in self._duck_typed)
+
+
+def _is_naive(value: Any) -> bool:
+    return isinstance(value, datetime) and value.tzinfo is None
+
+
+def _has_serializer(node: Node) -> bool:
+    return isinstance(node.get("serialization"), dict) and "function" in node["serialization"]
+
+
+def _is_duck_typed(node: Node) -> bool:
+    """Whether an instance is written with the fields of its own class. Older releases of pydantic use a wrapper."""
+    own = node.get("serialization")
+    return isinstance(own, dict) and {"type": "any"} in (own, own.get("schema"))
+
+
+def _is_fragile(layout: Layout, field: Field) -> bool:
+    """Whether the field may be read from another field's key."""
+    others = {one.key for one in layout.fields if one is not field} | layout.computed
+    return field.key is not None and (field.key in others or any(path[0] in others for path in field.paths))
+
+
+def _other_class(sent: Any, received: Any, path: str) -> ValueError:
+    return ValueError(
+        f"{path} is a {type(sent).__name__}, but would be read as a {type(received).__name__}."
+        " Use a union whose classes differ in a Literal field, or a list of event types"
+    )
+
+
+def _origin(value: Any) -> Any:
+    """The class of a value, without the parameters of a generic model."""
+    return getattr(value, "__pydantic_generic_metadata__", {}).get("origin") or type(value)
+
+
+def _scalars(tree: Any) -> dict[tuple[str, ...], Counter[Any]]:
+    """The scalars of a parsed payload, by path. The items of a list share a path, because a set has no fixed order."""
+    found: dict[tuple[str, ...], Counter[Any]] = defaultdict(Counter)
+
+    def add(node: Any, path: tuple[str, ...]) -> None:
+        if isinstance(node, dict):
+            for key, one in node.items():
+                add(one, (*path, key))
+        elif isinstance(node, list):
+            for one in node:
+                add(one, path)
+        else:
+            found[path][node if node == node else "NaN"] += 1
+
+    add(tree, ())
+    return found
