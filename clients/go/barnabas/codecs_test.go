@@ -3,6 +3,7 @@
 package barnabas_test
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"math/big"
 	"net"
@@ -11,9 +12,13 @@ import (
 	"time"
 
 	"github.com/google/jsonschema-go/jsonschema"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
 
 	"barnabas.example/client/barnabas/avrocodec"
 	"barnabas.example/client/barnabas/jsoncodec"
+	"barnabas.example/client/barnabas/protocodec"
+	pb "barnabas.example/client/barnabas/v1"
 )
 
 func errorOf[T any](_ T, err error) error { return err }
@@ -80,6 +85,30 @@ func TestJSONSchemaOfPlainTypesIsThatOfTheLibrary(t *testing.T) {
 
 func TestJSONDecodingLeavesZeroValuesForNullAndMissingNestedFields(t *testing.T) {
 	equal(t, must(fromJSON[[]order](`[{}, {"id": null}]`)), []order{{}, {}})
+}
+
+func TestJSONKeepsLargeFloatsAndIntegersApart(t *testing.T) {
+	given := map[string]any{
+		"floats": []any{1e16, -float64(1 << 60), 1e300}, "integer": int64(1e16),
+		"nested": map[int]any{1: struct{ Size float64 }{1e16}},
+	}
+	equal(t, must(viaJSON(given)), map[string]any{
+		"floats": given["floats"], "integer": json.Number("10000000000000000"),
+		"nested": map[string]any{"1": map[string]any{"Size": 1e16}},
+	})
+	equal(t, must(viaJSON[any](1e16)), 1e16)
+}
+
+func TestProtobufReadsAMessageThatHasMovedButNotItsNamesake(t *testing.T) {
+	read := func(others ...*descriptorpb.DescriptorProto) error {
+		outer := &descriptorpb.DescriptorProto{Name: ptr("Outer"), NestedType: []*descriptorpb.DescriptorProto{{Name: ptr("Header")}}}
+		file := must(proto.Marshal(&descriptorpb.FileDescriptorProto{MessageType: append([]*descriptorpb.DescriptorProto{outer}, others...)}))
+		return errorOf(must(must(protocodec.New[*pb.Header]()).Decoder(base64.StdEncoding.EncodeToString(file)))([]byte{4, 0, 0}))
+	}
+	check(t, read())
+	if read(&descriptorpb.DescriptorProto{Name: ptr("Header")}) == nil {
+		t.Error("Outer.Header was read as Header")
+	}
 }
 
 func TestJSONDecodingKeepsValues(t *testing.T) {

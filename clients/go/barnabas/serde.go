@@ -46,8 +46,15 @@ type indexer interface {
 	Indexes(schema string) ([]byte, error)
 }
 
+// A legacyProvider is a codec for whose type release 0.2 may have derived another schema.
+type legacyProvider[T any] interface {
+	// Legacy returns the codec for that schema, or nil.
+	Legacy() Codec[T]
+}
+
 // framing has the header of each record, and the number of leading payload bytes that it replaces.
-type framing struct {
+type framing[T any] struct {
+	legacy   Codec[T] // set if the header names the schema of release 0.2
 	header   []byte
 	replaced int
 }
@@ -70,7 +77,7 @@ type Serde[T any] struct {
 	schema   Schema
 	subject  string
 	indexer  indexer
-	framing  atomic.Pointer[framing]
+	framing  atomic.Pointer[framing[T]]
 	decoders sync.Map // schema id -> func([]byte) (T, error)
 }
 
@@ -94,25 +101,56 @@ func (s *Serde[T]) Encode(ctx context.Context, value T) ([]byte, error) {
 	if s.config.Topic == "" {
 		return nil, invalid("SerdeConfig.Topic is required")
 	}
-	payload, err := s.codec.Encode(value)
+	frame := s.framing.Load()
+	codec := s.codec
+	if frame != nil && frame.legacy != nil {
+		codec = frame.legacy
+	}
+	payload, err := codec.Encode(value)
 	if err != nil {
 		return nil, cannot(fmt.Sprintf("encode a %s for subject %q", s.part(), s.subject), mismatch(err))
 	}
-	frame := s.framing.Load()
 	if frame == nil {
 		if frame, err = s.newFraming(ctx); err != nil {
 			return nil, err
 		}
-		s.framing.Store(frame)
+		if s.framing.Store(frame); frame.legacy != nil {
+			return s.Encode(ctx, value)
+		}
 	}
 	return slices.Concat(frame.header, payload[frame.replaced:]), nil
 }
 
-func (s *Serde[T]) newFraming(ctx context.Context) (*framing, error) {
-	version, err := s.publish(ctx, s.subject, s.schema)
+// writerVersion uses the schema that release 0.2 derived if the subject has it, and cannot get the current one. It
+// then returns the codec for that schema too.
+func (s *Serde[T]) writerVersion(ctx context.Context) (*pb.SchemaVersion, Codec[T], error) {
+	var legacy Codec[T]
+	if provider, ok := s.codec.(legacyProvider[T]); ok {
+		legacy = provider.Legacy()
+	}
+	// A new id would move each key to another partition, so the current schema is registered only as the last resort.
+	version, err := s.publish(ctx, s.subject, s.schema, s.config.LookUpOnly || legacy != nil && s.config.Key)
+	if err == nil || legacy == nil || !isFinal(err) {
+		return version, nil, err
+	}
+	version, legacyErr := s.publish(ctx, s.subject, legacy.Schema(), true)
+	if legacyErr == nil || !isFinal(legacyErr) {
+		return version, legacy, legacyErr
+	}
+	if s.config.Key && !s.config.LookUpOnly {
+		version, err = s.publish(ctx, s.subject, s.schema, false)
+	}
+	return version, nil, err
+}
+
+// isFinal reports whether the registry has rejected a request, as opposed to a timeout or an outage.
+func isFinal(err error) bool { return details(err).Code != "" && !details(err).Retriable }
+
+func (s *Serde[T]) newFraming(ctx context.Context) (*framing[T], error) {
+	version, legacy, err := s.writerVersion(ctx)
 	header := binary.BigEndian.AppendUint32([]byte{0}, uint32(version.GetId()))
 	if err != nil || s.indexer == nil {
-		return &framing{header: header}, err
+		return &framing[T]{header: header, legacy: legacy}, err
 	}
 	registered, err := s.fetchSchema(ctx, version.GetId())
 	if err != nil {
@@ -123,7 +161,7 @@ func (s *Serde[T]) newFraming(ctx context.Context) (*framing, error) {
 		return nil, err
 	}
 	indexes, err := s.indexer.Indexes(registered.GetText())
-	return &framing{append(header, indexes...), len(own)}, err
+	return &framing[T]{header: append(header, indexes...), replaced: len(own)}, err
 }
 
 // Decode returns the record's value or key. A tombstone is an error, so check for a nil Value first.
@@ -189,10 +227,10 @@ func (s *Serde[T]) fetchDecoder(ctx context.Context, id int32) (func([]byte) (T,
 	return decoder, nil
 }
 
-func (s *Serde[T]) publish(ctx context.Context, subject string, schema Schema) (version *pb.SchemaVersion, err error) {
+func (s *Serde[T]) publish(ctx context.Context, subject string, schema Schema, lookUpOnly bool) (version *pb.SchemaVersion, err error) {
 	message := &pb.Schema{Type: schemaType(schema.Type), Text: schema.Text}
 	for _, imported := range schema.Imports {
-		if version, err = s.publish(ctx, imported.Name, imported.Schema); err != nil {
+		if version, err = s.publish(ctx, imported.Name, imported.Schema, lookUpOnly); err != nil {
 			return nil, err
 		}
 		message.References = append(message.References, &pb.SchemaReference{Name: imported.Name, Subject: imported.Name, Version: version.GetVersion()})
@@ -200,11 +238,11 @@ func (s *Serde[T]) publish(ctx context.Context, subject string, schema Schema) (
 	what := fmt.Sprintf("get a schema id for subject %q", subject)
 	err = s.client.request(ctx, what, func(ctx context.Context) (err error) {
 		// Registering a known Protobuf file could add a version that differs only in its message indexes.
-		if s.config.LookUpOnly || s.indexer != nil {
+		if lookUpOnly || s.indexer != nil {
 			response := &pb.LookupSchemaResponse{}
 			err = s.client.attempt(ctx, what, pb.SchemaService_LookupSchema_FullMethodName, &pb.LookupSchemaRequest{Subject: subject, Schema: message}, response)
 			version = response.Version
-			if s.config.LookUpOnly || details(err).Code != "RESOURCE_NOT_FOUND" {
+			if lookUpOnly || details(err).Code != "RESOURCE_NOT_FOUND" {
 				return err
 			}
 		}

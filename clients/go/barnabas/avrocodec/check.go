@@ -7,38 +7,11 @@ import (
 	"fmt"
 	"math/big"
 	"reflect"
-	"strings"
-	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/hamba/avro/v2"
 )
-
-var memberCache sync.Map // reflect.Type -> map[string]reflect.StructField
-
-// membersOf returns the fields of a struct by their Avro names, and nil for other types.
-func membersOf(t reflect.Type) map[string]reflect.StructField {
-	if t == nil || t.Kind() != reflect.Struct {
-		return nil
-	}
-	if cached, ok := memberCache.Load(t); ok {
-		return cached.(map[string]reflect.StructField)
-	}
-	members := map[string]reflect.StructField{}
-	for _, field := range reflect.VisibleFields(t) {
-		name := field.Name
-		if tag, ok := field.Tag.Lookup("avro"); ok {
-			name, _, _ = strings.Cut(tag, ",")
-		}
-		other, exists := members[name]
-		if field.IsExported() && !field.Anonymous && name != "-" && (!exists || len(field.Index) < len(other.Index)) {
-			members[name] = field
-		}
-	}
-	memberCache.Store(t, members)
-	return members
-}
 
 func check(schema avro.Schema, value reflect.Value) error {
 	if union, ok := schema.(*avro.UnionSchema); ok {
@@ -95,16 +68,17 @@ func checkRecord(schema *avro.RecordSchema, value reflect.Value) error {
 			}
 		}
 	}
-	for name, field := range membersOf(value.Type()) {
+	layout := layoutOf(value.Type())
+	for name, field := range layout.members {
 		member, err := value.FieldByIndexErr(field.Index)
 		if err != nil {
 			continue // An embedded pointer is nil.
 		}
-		if err := checkMember(name, member, field.Tag.Get("avro") != "" && !member.IsZero()); err != nil {
+		if err := checkMember(name, member, isTagged(field) && !member.IsZero()); err != nil {
 			return err
 		}
 	}
-	return nil
+	return layout.droppedBy(schema).Check(value)
 }
 
 func checkUnion(union *avro.UnionSchema, value reflect.Value) error {

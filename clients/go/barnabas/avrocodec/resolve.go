@@ -186,7 +186,7 @@ func (r *resolver) record(out []byte, reader, writer *avro.RecordSchema, target 
 	if r.depth++; r.depth > maxDepth {
 		r.fail("it has more than %d levels of records", maxDepth)
 	}
-	own, members := reader.Fields(), membersOf(target)
+	own, members := reader.Fields(), layoutOf(target).members
 	encoded := make([][]byte, len(own))
 	for index, field := range writer.Fields() {
 		if index >= len(own) || own[index].Name() != field.Name() {

@@ -50,7 +50,7 @@ func (codec[T]) NameReader(writer string) (func([]byte) (string, error), error) 
 	return func([]byte) (string, error) { return schema.Title, nil }, err
 }
 
-// Encode writes a nil map as an empty object.
+// Encode writes a nil map as an empty object, and a large whole float in an interface with a fraction.
 func (c codec[T]) Encode(value T) ([]byte, error) {
 	// Marshalers with a pointer receiver are called only for addressable values.
 	payload, err := json.Marshal(&value)
@@ -62,20 +62,23 @@ func (c codec[T]) Encode(value T) ([]byte, error) {
 		return nil, err
 	}
 	if in.hasNilMap {
-		return conformed(c.schema, payload)
+		payload, err = conformed(c.schema, payload)
 	}
-	return payload, nil
+	if err == nil && len(in.largeFloats) > 0 {
+		return withFractions(payload, in.largeFloats)
+	}
+	return payload, err
 }
 
 // Decoder ignores unknown fields, which a newer writer may have added, but not missing ones at the top level. As in
 // encoding/json, null or a missing nested field leaves the zero value.
-func (c codec[T]) Decoder(string) (func([]byte) (T, error), error) {
-	return func(payload []byte) (value T, err error) {
-		if payload, err = conformed(c.schema, payload); err != nil {
-			return value, err
-		}
-		err = unmarshalExactly(payload, &value)
-		restoreFloats(reflect.ValueOf(&value))
+func (c codec[T]) Decoder(string) (func([]byte) (T, error), error) { return c.decode, nil }
+
+func (c codec[T]) decode(payload []byte) (value T, err error) {
+	if payload, err = conformed(c.schema, payload); err != nil {
 		return value, err
-	}, nil
+	}
+	err = unmarshalExactly(payload, &value)
+	restoreFloats(reflect.ValueOf(&value))
+	return value, err
 }

@@ -3,7 +3,6 @@
 package jsoncodec
 
 import (
-	"cmp"
 	"encoding"
 	"encoding/json"
 	"fmt"
@@ -11,8 +10,6 @@ import (
 	"math/big"
 	"reflect"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/google/jsonschema-go/jsonschema"
@@ -80,10 +77,7 @@ func structSchema(t reflect.Type, outer []reflect.Type) (*jsonschema.Schema, err
 	if t.NumField() > 0 {
 		schema.Properties = map[string]*jsonschema.Schema{}
 	}
-	for _, member := range membersOf(t) {
-		if member.isAmbiguous {
-			return nil, fmt.Errorf("%v has several fields named %q, which encoding/json omits", t, member.name)
-		}
+	for _, member := range layoutOf(t).members {
 		property, err := schemaOf(member.Type, outer)
 		if err != nil {
 			return nil, err
@@ -102,67 +96,4 @@ func structSchema(t reflect.Type, outer []reflect.Type) (*jsonschema.Schema, err
 		}
 	}
 	return schema, nil
-}
-
-// member is a struct field that encoding/json writes.
-type member struct {
-	reflect.StructField
-	name string
-	// Among fields of one name, the lowest rank wins: the least nested, and then the tagged.
-	rank                              int
-	isOptional, isQuoted, isAmbiguous bool
-}
-
-var memberCache sync.Map // reflect.Type -> []member
-
-func membersOf(t reflect.Type) (members []member) {
-	if cached, ok := memberCache.Load(t); ok {
-		return cached.([]member)
-	}
-	all := candidates(t, nil)
-	for i, own := range all {
-		isHidden := false
-		for j, other := range all {
-			if i != j && other.name == own.name {
-				isHidden = isHidden || other.rank < own.rank
-				own.isAmbiguous = own.isAmbiguous || other.rank == own.rank
-			}
-		}
-		if !isHidden {
-			members = append(members, own)
-		}
-	}
-	memberCache.Store(t, members)
-	return members
-}
-
-// candidates lists the fields of a struct and of those that it embeds.
-func candidates(t reflect.Type, outer []reflect.Type) (members []member) {
-	for i := 0; i < t.NumField() && !slices.Contains(outer, t); i++ {
-		field := t.Field(i)
-		base, tag := field.Type, strings.Split(field.Tag.Get("json"), ",")
-		if base.Kind() == reflect.Pointer {
-			base = base.Elem()
-		}
-		isEmbedded := field.Anonymous && base.Kind() == reflect.Struct
-		switch {
-		case field.Tag.Get("json") == "-" || !field.IsExported() && !isEmbedded:
-		case isEmbedded && tag[0] == "":
-			for _, inner := range candidates(base, append(outer, t)) {
-				inner.Index, inner.rank = append([]int{i}, inner.Index...), inner.rank+2
-				inner.isOptional = inner.isOptional || base != field.Type
-				members = append(members, inner)
-			}
-		default:
-			own := member{StructField: field, name: cmp.Or(tag[0], field.Name)}
-			if tag[0] == "" {
-				own.rank = 1
-			}
-			isScalar := base.Kind() <= reflect.Float64 || base.Kind() == reflect.String
-			own.isQuoted = slices.Contains(tag[1:], "string") && isScalar && !isMarshaler(reflect.PointerTo(base))
-			own.isOptional = slices.Contains(tag[1:], "omitempty") || slices.Contains(tag[1:], "omitzero")
-			members = append(members, own)
-		}
-	}
-	return members
 }

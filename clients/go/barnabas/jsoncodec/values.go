@@ -1,4 +1,4 @@
-// Handles the values that encoding/json would change without an error.
+// Adjusts the payloads and numbers that encoding/json would read as other values without an error.
 
 package jsoncodec
 
@@ -11,51 +11,12 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/google/jsonschema-go/jsonschema"
 )
 
-// inspector checks a value that is being encoded.
-type inspector struct{ hasNilMap bool }
-
-func (in *inspector) inspect(value reflect.Value) (err error) {
-	if !value.IsValid() || isMarshaler(value.Type()) {
-		return nil
-	}
-	if isMarshaler(reflect.PointerTo(value.Type())) {
-		if value.CanAddr() {
-			return nil
-		}
-		return fmt.Errorf("a %v in a map or interface would be encoded without its marshaler. Use a pointer", value.Type())
-	}
-	switch value.Kind() {
-	case reflect.String:
-		if !utf8.ValidString(value.String()) {
-			return fmt.Errorf("%.50q is not valid UTF-8. Use []byte for binary data", value.String())
-		}
-	case reflect.Pointer, reflect.Interface:
-		return in.inspect(value.Elem())
-	case reflect.Slice, reflect.Array:
-		for i := 0; i < value.Len() && err == nil && value.Type().Elem().Kind() != reflect.Uint8; i++ {
-			err = in.inspect(value.Index(i))
-		}
-	case reflect.Map:
-		in.hasNilMap = in.hasNilMap || value.IsNil()
-		for entry := value.MapRange(); err == nil && entry.Next(); {
-			err = errors.Join(in.inspect(entry.Key()), in.inspect(entry.Value()))
-		}
-	case reflect.Struct:
-		for _, member := range membersOf(value.Type()) {
-			// The value is invalid, and so skipped, if an embedded pointer is nil.
-			field, _ := value.FieldByIndexErr(member.Index)
-			if err := in.inspect(field); err != nil {
-				return fmt.Errorf("field %s: %w", member.name, err)
-			}
-		}
-	}
-	return err
-}
+// maxExactInteger is the end of the range in which a float64 has every integer.
+const maxExactInteger = 1 << 53
 
 // conformed checks the structure of a payload, and rewrites it only if it needs one of the conformer's changes.
 func conformed(schema *jsonschema.Schema, payload []byte) ([]byte, error) {
@@ -166,7 +127,7 @@ func restoreFloats(value reflect.Value) {
 	case reflect.Interface:
 		if number, ok := value.Interface().(json.Number); !ok {
 			restoreFloats(value.Elem())
-		} else if float, err := number.Float64(); err == nil && (math.Abs(float) < 1<<53 || strings.ContainsAny(string(number), ".eE")) {
+		} else if float, err := number.Float64(); err == nil && (math.Abs(float) < maxExactInteger || strings.ContainsAny(string(number), ".eE")) {
 			value.Set(reflect.ValueOf(float))
 		}
 	case reflect.Pointer:
@@ -183,7 +144,7 @@ func restoreFloats(value reflect.Value) {
 			value.SetMapIndex(key, settable)
 		}
 	case reflect.Struct:
-		for _, member := range membersOf(value.Type()) {
+		for _, member := range layoutOf(value.Type()).members {
 			field, _ := value.FieldByIndexErr(member.Index)
 			restoreFloats(field)
 		}

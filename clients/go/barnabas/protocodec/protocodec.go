@@ -24,6 +24,7 @@ var errIndexes = errors.New("its Protobuf message indexes are invalid")
 type codec[T proto.Message] struct {
 	kind      protoreflect.MessageType
 	schema    barnabas.Schema
+	file      *descriptorpb.FileDescriptorProto
 	prefix    []byte
 	localName string // without the package
 }
@@ -37,7 +38,7 @@ func New[T proto.Message]() (barnabas.Codec[T], error) {
 		return nil, err
 	}
 	name := strings.TrimPrefix(string(kind.Descriptor().FullName()), string(kind.Descriptor().ParentFile().Package())+".")
-	c := codec[T]{kind: kind, localName: name, schema: schema}
+	c := codec[T]{kind: kind, localName: name, schema: schema, file: protodesc.ToFileDescriptorProto(kind.Descriptor().ParentFile())}
 	c.prefix, err = c.Indexes(schema.Text)
 	return c, err
 }
@@ -48,18 +49,26 @@ func (c codec[T]) Indexes(schema string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	messages, names := file.MessageType, strings.Split(c.localName, ".")
+	if path := indexesOf(file, c.localName); path != nil {
+		return path, nil
+	}
+	return nil, fmt.Errorf("protocodec: the registered schema has no message %s", c.localName)
+}
+
+// indexesOf returns nil if the file has no such message.
+func indexesOf(file *descriptorpb.FileDescriptorProto, localName string) []byte {
+	messages, names := file.MessageType, strings.Split(localName, ".")
 	path := binary.AppendVarint(nil, int64(len(names)))
 	for _, name := range names {
 		index := slices.IndexFunc(messages, func(m *descriptorpb.DescriptorProto) bool { return m.GetName() == name })
 		if index < 0 {
-			return nil, fmt.Errorf("protocodec: the registered schema has no message %s", c.localName)
+			return nil
 		} else if index == 0 && len(names) == 1 {
-			return []byte{0}, nil
+			return []byte{0}
 		}
 		messages, path = messages[index].NestedType, binary.AppendVarint(path, int64(index))
 	}
-	return path, nil
+	return path
 }
 
 func parseFile(text string) (*descriptorpb.FileDescriptorProto, error) {
@@ -110,12 +119,18 @@ func (c codec[T]) Decoder(writer string) (func([]byte) (T, error), error) {
 			return value, err
 		}
 		// Protobuf would parse another message type without an error. The package may differ, as it is not on the wire.
-		if name != c.localName {
+		if name != c.localName && !c.hasMoved(file, name) {
 			return value, fmt.Errorf("it is a message of type %s, not %s", name, c.kind.Descriptor().FullName())
 		}
 		value = c.kind.New().Interface().(T)
 		return value, proto.Unmarshal(rest, value)
 	}, err
+}
+
+// hasMoved reports whether the message was moved into or out of another one, so that neither file has both names.
+func (c codec[T]) hasMoved(writer *descriptorpb.FileDescriptorProto, written string) bool {
+	isSameEnd := strings.HasSuffix(written, "."+c.localName) || strings.HasSuffix(c.localName, "."+written)
+	return isSameEnd && indexesOf(writer, c.localName) == nil && indexesOf(c.file, written) == nil
 }
 
 func readName(file *descriptorpb.FileDescriptorProto, payload []byte) (name string, rest []byte, err error) {
