@@ -49,7 +49,7 @@ def guarded(items: Any) -> Generator[Any, None, None]:
             yield str(item)
 
 
-Handler = Callable[[Any], None]
+Handler = Callable[[Any], object]
 Adapter = Callable[[Any], Any]
 
 
@@ -139,18 +139,21 @@ async def anext_of_a_variable(consumer: Any, handle: Handler) -> None:
 async def loop_with_aclosing(consumer: Any, handle: Handler) -> None:
     async with contextlib.aclosing(aiter(consumer)) as items:
         async for item in items:
-            return handle(item)
+            handle(item)
+            return
 
 
 async def generator_with_aclosing(consumer: Any, handle: Handler) -> None:
     async with contextlib.aclosing(async_wrapped(consumer)) as items:
         async for item in items:
-            return handle(item)
+            handle(item)
+            return
 
 
 async def abandoned_generator(consumer: Any, handle: Handler) -> None:
     async for item in async_wrapped(consumer):
-        return handle(item)
+        handle(item)
+        return
 
 
 async def finish_abandoned_generators() -> None:
