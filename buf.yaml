@@ -29,6 +29,9 @@ lint:
 breaking:
   use:
     - WIRE_JSON
+    # WIRE_JSON alone allows the removal of a method or service.
+    - RPC_NO_DELETE
+    - PACKAGE_SERVICE_NO_DELETE
   ignore:
     # Internal services only need to interoperate with adjacent releases. See docs/adr/0004.
     - proto/barnabas/internal
