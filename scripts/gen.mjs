@@ -1,7 +1,5 @@
 // Generates code from proto/: the messages in packages/core/protocol/src/gen, the descriptors for reflection in
 // packages/core/rpc/src/gen and, if Go is installed, clients/go. `--check` fails if the committed code is out of date.
-// `--release` updates proto/baseline.binpb, the baseline of `npm run check -- breaking`. Use it only for a release,
-// never for a feature (docs/adr/0004).
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -162,9 +160,7 @@ function differences(fresh, committed) {
 }
 
 writeOtlpProtos(root);
-if (process.argv.includes('--release'))
-  buf('build', '--exclude-path', OTLP, '--exclude-source-info', '-o', 'proto/baseline.binpb');
-else if (!check) {
+if (!check) {
   fs.rmSync(target, { recursive: true, force: true });
   generate(target);
   generateDescriptors(descriptorTarget);

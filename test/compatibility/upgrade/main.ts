@@ -15,13 +15,14 @@ import { parseArgs, promisify } from 'node:util';
 import type { BarnabasClient } from '@barnabas/client';
 import { present } from '@barnabas/common';
 import { program } from '../../support/node-process.js';
+import { findRelease } from '../../support/releases.js';
 import { chosen, endWith, withDataDirectory } from '../../support/suite-helpers.js';
 import { TOPIC } from './load.js';
 import { MixedCluster, TIMEOUT_MS } from './mixed-cluster.js';
 import { oldRelease } from './old-release.js';
 
 const RELEASES = {
-  '0.2.0': { commit: '0c9165df', cli: 'packages/tools/cli', scenario: rollBackUntilFeaturesAreRaised },
+  '0.2.0': { ...findRelease('0.2.0'), cli: 'packages/tools/cli', scenario: rollBackUntilFeaturesAreRaised },
   'before-transactions': { commit: '7e85dcc', cli: 'packages/cli', scenario: enableTransactions },
 };
 const NAMES = Object.keys(RELEASES) as (keyof typeof RELEASES)[];
