@@ -46,6 +46,10 @@ export const controllerConfig = defineConfig(
         'given the same id, and a joining controller needs the existing cluster’s id unless its storage was ' +
         'formatted with it.',
     }),
+    'barnabas.machine': key(string({ minLength: 1 }), {
+      default: null,
+      doc: 'The machine that this controller runs on. Nodes on one machine have one vote when clocks are compared. Default: the host name. If several containers may share a host, set it to the name of that host.',
+    }),
     'metadata.log.dir': key(string({ minLength: 1 }), { required: true, doc: 'The directory of the metadata log.' }),
     'metadata.log.max.record.bytes.between.snapshots': key(integer({ min: 1024 }), {
       default: 20 * 1024 * 1024,
@@ -144,6 +148,7 @@ export type ControllerConfig = ConfigOf<typeof controllerConfig>;
 /** Extracts the settings that the controller's decisions depend on. */
 export function settingsOf(config: ControllerConfig): ControllerSettings {
   return {
+    machine: config['barnabas.machine'] ?? undefined,
     numPartitions: config['num.partitions'],
     defaultReplicationFactor: config['default.replication.factor'],
     autoCreateTopics: config['auto.create.topics.enable'],

@@ -368,7 +368,7 @@ class GatewayRole implements Gateway {
     return new ClockCheck({
       clock,
       timers: this.#environment.timers,
-      brokers: () => [...this.#follower.image.brokers.values()].filter(({ fenced }) => !fenced).map(({ id }) => id),
+      brokers: () => [...this.#follower.image.brokers.values()].filter(({ fenced }) => !fenced),
       timeOf: async (brokerId) => {
         const address = view.broker(brokerId)?.address;
         if (address === undefined) return undefined;

@@ -5,10 +5,11 @@
  *   unverified   no comparison has been conclusive yet          own time for timestamps; nothing expires
  *   trusted      most machines agree, or there are no others    own time
  *   suspect      other machines disagree                        reference time for timestamps; nothing expires
- *   unconfirmed  it has jumped, and there is no other machine   own time for timestamps; the earlier one for expiry
+ *   unconfirmed  it has jumped, and so has every other clock    own time for timestamps; the earlier one for expiry
  *
- * Invariant:
+ * Invariants:
  *   CK1  every reading checks for a jump first, and a clock that has jumped counts as suspect until it is compared
+ *   CK2  a clock that has jumped confirms and outvotes no clock, and does not count towards its own majority
  * Protocol: docs/protocols/destruction.md
  */
 import type { Logger } from './logger.js';
@@ -19,7 +20,11 @@ export const MAX_CLOCK_SKEW_MS = 60_000;
 
 export interface OtherClocks {
   /** One for each other machine. */
-  readonly readings: readonly { readonly nodeId: number; readonly timeMs: number }[];
+  readonly readings: readonly {
+    readonly nodeId: number;
+    readonly timeMs: number;
+    readonly hasJumped?: boolean | undefined;
+  }[];
   /** The number of machines whose readings are expected soon. */
   readonly awaited: number;
 }
@@ -60,8 +65,9 @@ export class ClusterClock implements Clock {
   }
 
   /** The uncorrected time, which other nodes compare with theirs. */
-  systemNow(): number {
-    return Math.round(this.options.clock.now());
+  reading(): { readonly timeMs: number; readonly hasJumped: boolean } {
+    const own = this.options.clock.now();
+    return { timeMs: Math.round(own), hasJumped: this.#hasJumped(own) };
   }
 
   expiryNow(): number {
@@ -82,17 +88,20 @@ export class ClusterClock implements Clock {
     const hasJumped = this.#hasJumped(own);
     if (this.monotonic() - requestedAtMs > MAX_CLOCK_SKEW_MS / 2) return;
     const differing = readings.filter(({ timeMs }) => Math.abs(timeMs - own) > MAX_CLOCK_SKEW_MS);
-    const lead = 1 + readings.length - 2 * differing.length;
-    if (lead < 0) {
-      const times = readings.map(({ timeMs }) => timeMs).sort((a, b) => a - b);
+    const voters = readings.filter((reading) => reading.hasJumped !== true);
+    const against = voters.filter((reading) => differing.includes(reading)).length;
+    const othersLead = voters.length - 2 * against;
+    const lead = othersLead + Number(!hasJumped);
+    if (othersLead + 1 < 0) {
+      const times = voters.map(({ timeMs }) => timeMs).sort((a, b) => a - b);
       const median = times[Math.floor(times.length / 2)] ?? own;
       this.#origin = median - this.monotonic();
       this.#suspect(own - median);
     } else if (awaited > 0 && lead <= awaited) {
       // The missing readings could still change the outcome.
-    } else if (readings.length === 0) {
-      this.#continueAlone(own, hasJumped);
-    } else if (lead > 0) {
+    } else if (voters.length === 0 && differing.length === 0) {
+      this.#continueAlone(own, hasJumped, readings.length > 0);
+    } else if (voters.length > 0 && lead > 0) {
       this.#trust(own, true);
       this.#reportOthers(differing, own);
     } else if (hasJumped) {
@@ -104,7 +113,9 @@ export class ClusterClock implements Clock {
 
   /** A clock that was confirmed and has not jumped since is right. An earlier one may be wrong, but deletes no more. */
   #breakTie(differing: OtherClocks['readings'], own: number): void {
-    const earliest = Math.min(...differing.map(({ timeMs }) => timeMs));
+    const isTrusted = this.#state.kind === 'trusted';
+    const rivals = differing.filter(({ hasJumped }) => !(isTrusted && hasJumped === true));
+    const earliest = Math.min(...rivals.map(({ timeMs }) => timeMs));
     if (this.#state.kind !== 'trusted' || !this.#state.hadMajority) {
       if (earliest < own) return this.#suspect(own - earliest);
       this.#trust(own, false);
@@ -112,10 +123,10 @@ export class ClusterClock implements Clock {
     this.#reportOthers(differing, own);
   }
 
-  /** A jump may be real: the monotonic clock stops while a machine sleeps. */
-  #continueAlone(own: number, hasJumped: boolean): void {
+  /** A jump may be real: the monotonic clock stops while a machine sleeps, and an operator may correct all clocks. */
+  #continueAlone(own: number, hasJumped: boolean, haveOthersJumped: boolean): void {
     const state = this.#state;
-    if (state.kind === 'suspect') {
+    if (state.kind === 'suspect' && !(hasJumped && haveOthersJumped)) {
       // The machines that disagreed have left, which does not make this clock right.
       if (this.monotonic() - state.sinceMs >= UNCONFIRMED_MS) this.#trust(own, false);
     } else if (!hasJumped) this.#trust(own, state.kind === 'trusted' && state.hadMajority);

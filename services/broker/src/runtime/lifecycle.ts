@@ -58,7 +58,7 @@ export interface LifecycleOptions {
   readonly disks?: () => internal.DiskReports | undefined;
   readonly internalTopics?: internal.InternalTopicGoals;
   /** Heartbeats compare it with the clocks of the other nodes. */
-  readonly clusterClock?: Pick<ClusterClock, 'systemNow' | 'compare'>;
+  readonly clusterClock?: Pick<ClusterClock, 'reading' | 'compare'>;
   readonly heartbeatIntervalMs: number;
   readonly registrationTimeoutMs: number;
   readonly clock: Clock;
@@ -296,6 +296,7 @@ export class BrokerLifecycle {
     const stalledDisks = this.options.stalledDisks?.();
     this.#hasNews = false;
     const full = this.options.fullReplicas?.() ?? [];
+    const clockReading = this.options.clusterClock?.reading();
     const request = {
       brokerId: nodeId,
       brokerEpoch: this.brokerEpoch,
@@ -306,7 +307,8 @@ export class BrokerLifecycle {
       ...(disks && { disks }),
       ...(this.options.internalTopics && { internalTopics: this.options.internalTopics }),
       ...(stalledDisks && { stalledDisks }),
-      ...(this.options.clusterClock && { timeMs: this.options.clusterClock.systemNow() }),
+      ...(clockReading && { timeMs: clockReading.timeMs }),
+      ...(clockReading?.hasJumped === true && { hasClockJumped: true }),
       ...(full.length > 0 && { fullReplicas: { topics: full } }),
       ...(this.options.haveAllDisksFailed?.() === true && { haveAllDisksFailed: true }),
       ...(this.#restores && { diskGeneration: this.#restores.generation }),

@@ -6,20 +6,29 @@ const HOUR_MS = 3_600_000;
 const MONTH_MS = 720 * HOUR_MS;
 
 /** Node N's clock is `ahead[N]` ms ahead. The controller may share its id, and so its clock, with a broker. */
-function cluster(ids: readonly number[], controllerId: number, ahead: Record<number, number> = {}, machine = '') {
+function cluster(
+  ids: readonly number[],
+  controllerId: number,
+  ahead: Record<number, number> = {},
+  machineOf: (id: number) => string | undefined = () => undefined,
+) {
   const time = new VirtualTime();
-  const readings = new ClockReadings();
   const warnings: string[] = [];
   const timeOf = (id: number): number => time.now() + (ahead[id] ?? 0);
+  const readings = new ClockReadings({
+    machine: machineOf(controllerId),
+    originMs: timeOf(controllerId) - time.monotonic(),
+  });
   const brokers = ids.map((id) => {
     const logger = { ...silentLogger, warn: (message: string) => void warnings.push(`${id}: ${message}`) };
     const clock = new ClusterClock({ clock: { now: () => timeOf(id), monotonic: () => time.monotonic() }, logger });
-    return { id, rack: '', machine, fenced: false, clock };
+    return { id, rack: '', machine: machineOf(id), fenced: false, clock };
   });
   const heartbeats = (senders = ids): void => {
     for (const broker of [...brokers, ...brokers].filter(({ id }) => senders.includes(id))) {
       const [now, controller] = [time.monotonic(), { nodeId: controllerId, timeMs: timeOf(controllerId) }];
-      readings.recordHeartbeat(broker.id, broker.clock.systemNow(), now);
+      const { timeMs, hasJumped } = broker.clock.reading();
+      readings.recordHeartbeat(broker.id, { timeMs, hasClockJumped: hasJumped }, now);
       broker.clock.compare(readings.othersOf(broker, brokers, controller, now), now);
     }
   };
@@ -45,12 +54,18 @@ describe.each([MONTH_MS, -MONTH_MS])('a clock that is %d ms ahead', (errorMs) =>
   });
 
   test.each(['', 'one host name'])("is outvoted at startup, even on the active controller's node (%j)", (machine) => {
-    const { brokers, heartbeats, expiryErrors, timestampErrors } = cluster([1, 2, 3], 1, { 1: errorMs }, machine);
+    const { brokers, heartbeats, expiryErrors, timestampErrors } = cluster(
+      [1, 2, 3],
+      1,
+      { 1: errorMs },
+      () => machine || undefined,
+    );
     for (const broker of brokers) broker.fenced = true;
     heartbeats([1]);
     expect(expiryErrors()[0]).toBe('off');
     heartbeats();
-    expect(expiryErrors()).toEqual(['off', 0, 0]);
+    // Brokers with one name may share a clock, so they delete nothing that an earlier clock would keep.
+    expect(expiryErrors()).toEqual(machine !== '' && errorMs < 0 ? ['off', 'off', 'off'] : ['off', 0, 0]);
     expect(timestampErrors()).toEqual([0, 0, 0]);
   });
 
@@ -90,4 +105,73 @@ test('a single node deletes by its former time for an hour after a jump', () => 
   time.advance(HOUR_MS);
   heartbeats();
   expect(expiryErrors()).toEqual([MONTH_MS]);
+});
+
+describe('a machine with the controller 9 and a wrong clock, beside a machine with broker 2', () => {
+  const hostOf = (id: number) => (id === 2 ? 'right' : 'wrong');
+  const NAMES: Record<string, (id: number) => string | undefined> = {
+    'true names': hostOf,
+    'another name on the controller': (id) => (id === 9 ? 'controller-0' : hostOf(id)),
+    'one name for both machines': () => 'localhost',
+  };
+  const layouts = Object.keys(NAMES).flatMap((names) => [[names, [1]] as const, [names, [1, 3, 4]] as const]);
+  const wrongBy = (errorMs: number, ids: readonly number[]) =>
+    Object.fromEntries([9, ...ids].map((id) => [id, errorMs]));
+
+  test.each([...layouts, ['a name for each node', [1, 3, 4]] as const])(
+    'changes nothing by jumping: %s, brokers %j',
+    (names, ids) => {
+      for (const errorMs of [MONTH_MS, -MONTH_MS]) {
+        const { time, ahead, heartbeats, expiryErrors, timestampErrors } = cluster(
+          [2, ...ids],
+          9,
+          {},
+          NAMES[names] ?? String,
+        );
+        heartbeats();
+        Object.assign(ahead, wrongBy(errorMs, ids));
+        for (let round = 0; round < 3; round++) {
+          time.advance(round * HOUR_MS);
+          heartbeats();
+          expect(expiryErrors().filter((error) => error !== 'off' && error !== 0)).toEqual([]);
+          expect(expiryErrors()[0]).toBe(0);
+          expect(new Set(timestampErrors())).toEqual(new Set([0]));
+        }
+        Object.assign(ahead, wrongBy(0, ids));
+        heartbeats();
+        expect(new Set(expiryErrors())).toEqual(new Set([0]));
+      }
+    },
+  );
+
+  test.each(layouts)('deletes nothing if it starts ahead: %s, brokers %j', (names, ids) => {
+    const { heartbeats, expiryErrors } = cluster([2, ...ids], 9, wrongBy(MONTH_MS, ids), NAMES[names]);
+    heartbeats();
+    heartbeats();
+    expect(expiryErrors().slice(1)).toEqual(ids.map(() => 'off'));
+    expect([0, 'off']).toContain(expiryErrors()[0]);
+  });
+
+  test.each(layouts.slice(0, 4))('waits for the other machine if it starts first: %s, brokers %j', (names, ids) => {
+    const { brokers, heartbeats, expiryErrors } = cluster([2, ...ids], 9, wrongBy(MONTH_MS, ids), NAMES[names]);
+    for (const broker of brokers) broker.fenced = true;
+    heartbeats(ids);
+    expect(new Set(expiryErrors())).toEqual(new Set(['off']));
+  });
+});
+
+test('clocks that are all corrected delete by their former time for an hour', () => {
+  const { time, ahead, heartbeats, expiryErrors, timestampErrors } = cluster([1, 2, 3], 9);
+  heartbeats();
+  for (const id of [1, 2, 9, 3]) {
+    ahead[id] = MONTH_MS;
+    heartbeats();
+  }
+  expect([expiryErrors(), timestampErrors()]).toEqual([
+    [0, 0, 0],
+    [MONTH_MS, MONTH_MS, MONTH_MS],
+  ]);
+  time.advance(HOUR_MS);
+  heartbeats();
+  expect(expiryErrors()).toEqual([MONTH_MS, MONTH_MS, MONTH_MS]);
 });

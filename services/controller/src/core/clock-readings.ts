@@ -2,8 +2,12 @@
  * The wall clocks that brokers report in heartbeats, in the active controller's memory. The controller only passes them
  * on, with its own as one among them, so its clock is no more authoritative than a broker's.
  * Protocol: docs/protocols/destruction.md
+ *
+ * Invariants:
+ *   CKR1  nodes that are known to share a clock have one reading
+ *   CKR2  a clock that may be the asking broker's own never helps it to outvote an earlier or an unknown clock
  */
-import { machineOf } from '@barnabas/common';
+import { MAX_CLOCK_SKEW_MS, machineOf } from '@barnabas/common';
 import type { BrokerPlace } from '@barnabas/common';
 import type { internal } from '@barnabas/protocol';
 
@@ -14,20 +18,44 @@ const STARTUP_WAIT_MS = 300_000;
 /** Nodes with the same id or machine name share a clock if their readings are this close. */
 const SAME_CLOCK_MS = 10_000;
 
+export interface ControllerClock {
+  /** barnabas.machine. */
+  readonly machine: string | undefined;
+  /** The system time minus the monotonic time, when the controller started. */
+  readonly originMs: number;
+}
+
+/** `timeMs` is absent for a broker of an earlier release. */
+type Report = Pick<internal.BrokerHeartbeatRequest, 'timeMs' | 'hasClockJumped'>;
+
+interface BrokerReading extends internal.ClockReading {
+  readonly place: BrokerPlace;
+}
+
 export class ClockReadings {
-  /** `timeMs` is undefined for a broker of an earlier release. */
-  readonly #readings = new Map<number, { readonly timeMs: number | undefined; readonly atMs: number }>();
+  readonly #reports = new Map<number, Report & { readonly atMs: number }>();
+  readonly #machine: string | undefined;
+  /** Machine names whose nodes have had different clocks, and so may stand for several machines. */
+  readonly #ambiguousNames = new Set<string>();
+  /** The controller's origin when brokers last confirmed its clock. */
+  #originMs: number;
   #firstAtMs: number | undefined;
+
+  constructor({ machine, originMs }: ControllerClock) {
+    this.#machine = machine;
+    this.#originMs = originMs;
+  }
 
   /** Called when this controller becomes active. */
   forget(): void {
-    this.#readings.clear();
+    this.#reports.clear();
+    this.#ambiguousNames.clear();
     this.#firstAtMs = undefined;
   }
 
-  recordHeartbeat(brokerId: number, timeMs: number | undefined, monotonicMs: number): void {
+  recordHeartbeat(brokerId: number, { timeMs, hasClockJumped }: Report, monotonicMs: number): void {
     this.#firstAtMs ??= monotonicMs;
-    this.#readings.set(brokerId, { timeMs, atMs: monotonicMs });
+    this.#reports.set(brokerId, { timeMs, hasClockJumped, atMs: monotonicMs });
   }
 
   /** The clocks of all machines except the one of the broker that asks. */
@@ -37,31 +65,78 @@ export class ClockReadings {
     controller: internal.ClockReading,
     monotonicMs: number,
   ): internal.OtherClocks {
-    const byMachine = new Map<string, internal.ClockReading[]>();
-    const silent = { fenced: 0, unfenced: 0 };
-    let isControllerCounted = false;
-    for (const broker of brokers) {
-      const reported = this.#readings.get(broker.id);
-      if (reported === undefined) silent[broker.fenced ? 'fenced' : 'unfenced'] += 1;
-      if (reported?.timeMs === undefined) continue;
-      const ageMs = monotonicMs - reported.atMs;
-      if (broker.fenced && ageMs >= READING_LIFETIME_MS) continue;
-      const reading = { nodeId: broker.id, timeMs: Math.round(reported.timeMs + ageMs) };
-      byMachine.set(machineOf(broker), [...(byMachine.get(machineOf(broker)) ?? []), reading]);
-      isControllerCounted ||= broker.id === controller.nodeId && isOneClock([reading, controller]);
-    }
-    const readings = [...byMachine].flatMap(([machine, all]) => {
-      if (!isOneClock(all)) return all.filter(({ nodeId }) => nodeId !== asker.id);
-      return machine === machineOf(asker) ? [] : all.slice(0, 1);
-    });
-    if (!isControllerCounted) readings.push(controller);
+    const registered = [...brokers];
+    const all = registered.flatMap((broker) => this.#readingOf(broker, monotonicMs) ?? []);
+    const isElsewhere = (place: BrokerPlace): boolean => machineOf(place) !== machineOf(asker);
+    const ownMs = all.find(({ nodeId }) => nodeId === asker.id)?.timeMs ?? controller.timeMs;
+
+    const silent = registered.filter(({ id }) => !this.#reports.has(id));
     const isStartup = monotonicMs - (this.#firstAtMs ?? monotonicMs) < STARTUP_WAIT_MS;
-    const isFirst = isStartup && readings.length === 0 && this.#readings.size === 1;
-    return { readings, awaited: silent.unfenced + (isFirst ? silent.fenced : 0) };
+    const isFirst = isStartup && !registered.some((broker) => isElsewhere(broker) && this.#reports.has(broker.id));
+    const yetToStart = isFirst ? silent.filter((broker) => broker.fenced && isElsewhere(broker)).length : 0;
+
+    const isContested = yetToStart > 0 || all.some(({ timeMs }) => timeMs < ownMs - MAX_CLOCK_SKEW_MS);
+    const mayCountIfShared = ({ timeMs }: internal.ClockReading): boolean => !isContested || !agree(timeMs, ownMs);
+    const byMachine = new Map<string, BrokerReading[]>();
+    for (const one of all) byMachine.set(machineOf(one.place), [...(byMachine.get(machineOf(one.place)) ?? []), one]);
+    const readings = [...byMachine].flatMap(([machine, group]) => {
+      const name = group[0]?.place.machine ?? '';
+      if (name !== '' && !isOneClock(name === this.#machine ? [...group, controller] : group))
+        this.#ambiguousNames.add(name);
+      if (machine !== machineOf(asker)) return isOneClock(group) || isContested ? distinctClocks(group) : group;
+      if (!this.#ambiguousNames.has(name)) return [];
+      return group.filter((one) => one.nodeId !== asker.id && mayCountIfShared(one));
+    });
+    const checked = this.#checkController(controller, all, monotonicMs);
+    const isCounted = all.some((one) => this.#isBesideController(one, controller));
+    const others = isCounted || !mayCountIfShared(controller) ? readings : [...readings, checked];
+    // Without any other reading, even brokers with the same machine name are worth waiting for.
+    const isAlone = isStartup && others.length === 0 && this.#reports.size === 1;
+    return {
+      readings: others.map(({ nodeId, timeMs, hasJumped }) => ({ nodeId, timeMs, ...(hasJumped && { hasJumped }) })),
+      awaited: isAlone ? silent.length : silent.filter(({ fenced }) => !fenced).length + yetToStart,
+    };
+  }
+
+  #readingOf(place: BrokerPlace & { readonly fenced: boolean }, monotonicMs: number): BrokerReading | undefined {
+    const report = this.#reports.get(place.id);
+    if (report?.timeMs === undefined) return undefined;
+    const ageMs = monotonicMs - report.atMs;
+    if (place.fenced && ageMs >= READING_LIFETIME_MS) return undefined;
+    return { nodeId: place.id, timeMs: Math.round(report.timeMs + ageMs), hasJumped: report.hasClockJumped, place };
+  }
+
+  #isBesideController(broker: BrokerReading, controller: internal.ClockReading): boolean {
+    const name = this.#machine;
+    const hasSameName = name !== undefined && broker.place.machine === name && !this.#ambiguousNames.has(name);
+    return (hasSameName || broker.nodeId === controller.nodeId) && isOneClock([broker, controller]);
+  }
+
+  /** Marks the controller's reading from a jump until all brokers that have a vote agree with it. */
+  #checkController(
+    controller: internal.ClockReading,
+    brokers: readonly BrokerReading[],
+    monotonicMs: number,
+  ): internal.ClockReading {
+    const voters = brokers.filter(({ hasJumped }) => hasJumped !== true);
+    const isConfirmed = voters.length > 0 && voters.every(({ timeMs }) => agree(timeMs, controller.timeMs));
+    if (isConfirmed) this.#originMs = controller.timeMs - monotonicMs;
+    return { ...controller, hasJumped: !agree(controller.timeMs, this.#originMs + monotonicMs) };
   }
 }
+
+const agree = (oneMs: number, otherMs: number): boolean => Math.abs(oneMs - otherMs) <= MAX_CLOCK_SKEW_MS;
 
 function isOneClock(readings: readonly internal.ClockReading[]): boolean {
   const times = readings.map(({ timeMs }) => timeMs);
   return Math.max(...times) - Math.min(...times) <= SAME_CLOCK_MS;
+}
+
+/** One reading for each clock among brokers with the same machine name. It has jumped if any of them has seen that. */
+function distinctClocks(group: readonly internal.ClockReading[]): readonly internal.ClockReading[] {
+  const [first] = group;
+  if (first === undefined) return [];
+  const same = group.filter((one) => isOneClock([first, one]));
+  const hasJumped = same.some((one) => one.hasJumped === true);
+  return [{ ...first, hasJumped }, ...distinctClocks(group.filter((one) => !same.includes(one)))];
 }

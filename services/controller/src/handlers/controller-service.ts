@@ -135,7 +135,7 @@ async function brokerHeartbeat(
   const broker = runtime.cluster.registered(image, request.brokerId, request.brokerEpoch);
   // The heartbeat counts from its arrival, however long the response takes.
   runtime.sessions.recordContact(broker, request.metadataOffset, now);
-  runtime.clocks.recordHeartbeat(broker.id, request.timeMs, now);
+  runtime.clocks.recordHeartbeat(broker.id, request, now);
   runtime.tenants.recordHeartbeat(broker.id, request.tenants?.usages ?? []);
   if (request.disks !== undefined) runtime.healer.history.disks.set(broker.id, request.disks.disks);
   runtime.healer.history.internalTopics.recordHeartbeat(broker.id, request.internalTopics?.goals ?? []);

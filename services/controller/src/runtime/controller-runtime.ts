@@ -71,7 +71,7 @@ export class ControllerRuntime implements StateMachine {
   readonly cluster: ClusterControl;
   readonly topics: TopicControl;
   readonly tenants = new TenantUsage();
-  readonly clocks = new ClockReadings();
+  readonly clocks: ClockReadings;
   readonly full = new FullReplicas();
   readonly gateways = new GatewayLeases();
   readonly auditFailures = new AuditFailures();
@@ -98,6 +98,8 @@ export class ControllerRuntime implements StateMachine {
   constructor(private readonly options: ControllerRuntimeOptions) {
     const { settings, environment } = options;
     this.#logger = environment.logger;
+    const originMs = environment.clock.now() - environment.clock.monotonic();
+    this.clocks = new ClockReadings({ machine: settings.machine, originMs });
     this.sessions = new BrokerSessions(settings.sessionTimeoutMs);
     this.cluster = new ClusterControl(settings, this.sessions, this.full);
     this.topics = new TopicControl(settings, environment.random, this.full.failed);

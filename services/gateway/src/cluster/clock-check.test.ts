@@ -9,7 +9,7 @@ test("a gateway that starts with a wrong clock uses the brokers' time once two o
   });
   let down = 2;
   const timeOf = (id: number) => (id === down ? Promise.reject(new Error('down')) : Promise.resolve(time.now()));
-  const check = new ClockCheck({ clock, timers: time, brokers: () => [1, 2], timeOf });
+  const check = new ClockCheck({ clock, timers: time, brokers: () => [1, 2].map((id) => ({ id, rack: '' })), timeOf });
   check.start();
   await new Promise(setImmediate);
   expect(clock.now()).toBe(time.now() - 1e9);
@@ -19,4 +19,16 @@ test("a gateway that starts with a wrong clock uses the brokers' time once two o
   expect(clock.now()).toBe(time.now());
   check.stop();
   expect(time.nextDeadline()).toBeUndefined();
+});
+
+test('two brokers on one machine do not outvote a gateway if there is another machine', async () => {
+  const time = new VirtualTime();
+  const clock = new ClusterClock({ clock: time, logger: silentLogger });
+  const brokers = () => ['wrong', 'wrong', 'right'].map((machine, id) => ({ id, rack: '', machine }));
+  const timeOf = (id: number) => Promise.resolve(time.now() - (id < 2 ? 1e9 : 0));
+  const check = new ClockCheck({ clock, timers: time, brokers, timeOf });
+  check.start();
+  await new Promise(setImmediate);
+  check.stop();
+  expect(clock.now()).toBe(time.now());
 });

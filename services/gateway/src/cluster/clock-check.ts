@@ -2,13 +2,14 @@
  * Compares a gateway's clock with the time of two brokers, which is enough to outvote it. A gateway sets the timestamps
  * of thin clients' records, and records with timestamps from the past expire early.
  */
-import type { ClusterClock, Timer, Timers } from '@barnabas/common';
+import { machineOf } from '@barnabas/common';
+import type { BrokerPlace, ClusterClock, Timer, Timers } from '@barnabas/common';
 
 export interface ClockCheckOptions {
   readonly clock: ClusterClock;
   readonly timers: Timers;
-  /** The ids of the unfenced brokers. */
-  readonly brokers: () => readonly number[];
+  /** The unfenced brokers. */
+  readonly brokers: () => readonly BrokerPlace[];
   /** Resolves with undefined if the broker does not report its time. */
   readonly timeOf: (brokerId: number) => Promise<number | undefined>;
 }
@@ -39,7 +40,7 @@ export class ClockCheck {
   async #compareIfDue(): Promise<void> {
     const { clock, brokers, timeOf } = this.options;
     const startedMs = clock.monotonic();
-    const asked = brokers().slice(0, 2);
+    const asked = chooseTwo(brokers());
     const isRecent = startedMs - this.#comparedAtMs < TRUSTED_INTERVAL_MS && this.#comparedWith >= asked.length;
     if (isRecent && !clock.isSuspect) return;
     const responses = await Promise.all(
@@ -54,4 +55,11 @@ export class ClockCheck {
     this.#comparedAtMs = startedMs;
     this.#comparedWith = readings.length;
   }
+}
+
+/** The ids of two brokers, on different machines if there are any. */
+function chooseTwo([first, ...others]: readonly BrokerPlace[]): readonly number[] {
+  if (first === undefined) return [];
+  const second = others.find((other) => machineOf(other) !== machineOf(first)) ?? others[0];
+  return second === undefined ? [first.id] : [first.id, second.id];
 }

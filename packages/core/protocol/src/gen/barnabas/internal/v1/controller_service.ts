@@ -160,6 +160,10 @@ export interface BrokerHeartbeatRequest {
   timeMs?:
     | number
     | undefined;
+  /** The system clock has jumped or was outvoted, and has not been confirmed since. Absent: false. */
+  hasClockJumped?:
+    | boolean
+    | undefined;
   /** The disks that are not responsive. Absent if there are none, or if the broker does not report this. */
   stalledDisks?:
     | StalledDisks
@@ -653,6 +657,8 @@ export interface ClockReading {
   nodeId: number;
   /** Its time at the moment of the response, in milliseconds since the Unix epoch. */
   timeMs: number;
+  /** The clock has jumped or was outvoted, so it neither confirms nor outvotes another. Absent: false. */
+  hasJumped?: boolean | undefined;
 }
 
 /** The disks of a broker. */
@@ -1267,6 +1273,7 @@ function createBaseBrokerHeartbeatRequest(): BrokerHeartbeatRequest {
     recoveryEpoch: undefined,
     disks: undefined,
     timeMs: undefined,
+    hasClockJumped: undefined,
     stalledDisks: undefined,
     internalTopics: undefined,
   };
@@ -1309,6 +1316,9 @@ export const BrokerHeartbeatRequest = {
     }
     if (message.timeMs !== undefined) {
       writer.uint32(320).int64(message.timeMs);
+    }
+    if (message.hasClockJumped !== undefined) {
+      writer.uint32(328).bool(message.hasClockJumped);
     }
     if (message.stalledDisks !== undefined) {
       StalledDisks.encode(message.stalledDisks, writer.uint32(402).fork()).ldelim();
@@ -1410,6 +1420,13 @@ export const BrokerHeartbeatRequest = {
 
           message.timeMs = longToNumber(reader.int64() as Long);
           continue;
+        case 41:
+          if (tag !== 328) {
+            break;
+          }
+
+          message.hasClockJumped = reader.bool();
+          continue;
         case 50:
           if (tag !== 402) {
             break;
@@ -1456,6 +1473,7 @@ export const BrokerHeartbeatRequest = {
       ? DiskReports.fromPartial(object.disks)
       : undefined;
     message.timeMs = object.timeMs ?? undefined;
+    message.hasClockJumped = object.hasClockJumped ?? undefined;
     message.stalledDisks = (object.stalledDisks !== undefined && object.stalledDisks !== null)
       ? StalledDisks.fromPartial(object.stalledDisks)
       : undefined;
@@ -4428,7 +4446,7 @@ export const OtherClocks = {
 };
 
 function createBaseClockReading(): ClockReading {
-  return { nodeId: 0, timeMs: 0 };
+  return { nodeId: 0, timeMs: 0, hasJumped: undefined };
 }
 
 export const ClockReading = {
@@ -4438,6 +4456,9 @@ export const ClockReading = {
     }
     if (message.timeMs !== 0) {
       writer.uint32(16).int64(message.timeMs);
+    }
+    if (message.hasJumped !== undefined) {
+      writer.uint32(24).bool(message.hasJumped);
     }
     return writer;
   },
@@ -4463,6 +4484,13 @@ export const ClockReading = {
 
           message.timeMs = longToNumber(reader.int64() as Long);
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.hasJumped = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4479,6 +4507,7 @@ export const ClockReading = {
     const message = createBaseClockReading();
     message.nodeId = object.nodeId ?? 0;
     message.timeMs = object.timeMs ?? 0;
+    message.hasJumped = object.hasJumped ?? undefined;
     return message;
   },
 };
