@@ -100,3 +100,24 @@ test('mirroring works over TLS with password authentication and the documented A
   expect(out).toContain('User:ann');
   expect(out).not.toContain('User:mirror');
 }, 180_000);
+
+test('a link uses a password file that is replaced, or that appears late', async () => {
+  writeFileSync(fileOf('replaced.password'), 'outdated');
+  const links = ['replaced', 'late'];
+  await west.admin().createTopics([{ name: 'rotation', partitions: 1, replicationFactor: 1 }]);
+  for (const name of links) {
+    await link(east, name, westBootstrap, {
+      topics: 'rotation',
+      'topic.prefix': `${name}.`,
+      'security.protocol': 'SASL_SSL',
+      'ssl.truststore.location': fileOf('ca.pem'),
+      'sasl.username': 'admin',
+      'sasl.password.location': fileOf(`${name}.password`),
+    });
+  }
+  await until(async () => /password/i.test(await problemsOf(east, 'replaced')));
+  expect(await problemsOf(east, 'late')).toContain('Cannot read sasl.password.location');
+  await west.producer().send({ topic: 'rotation', partition: 0, value: 'a' });
+  for (const name of links) writeFileSync(fileOf(`${name}.password`), USERS.admin);
+  for (const name of links) await until(async () => (await endOf(east, `${name}.rotation`)) === 1);
+}, 180_000);

@@ -2,10 +2,11 @@
  * Manages mirroring on this broker. It replicates each mirror partition that the broker leads, coordinates the links
  * assigned to it, and aborts transactions left open by a promotion. It is driven entirely by the metadata log.
  *
- * Each leader epoch starts a new subscription for its partition, and each change to a link's configuration opens new
- * connections. Protocol: docs/protocols/mirroring.md.
+ * Each leader epoch starts a new subscription for its partition, and each change to a link's configuration or secret
+ * files opens new connections. Protocol: docs/protocols/mirroring.md.
  */
 import { InvariantError } from '@barnabas/common';
+import type { Timer } from '@barnabas/common';
 import { Admin } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { isMirror } from '@barnabas/metadata';
@@ -17,6 +18,7 @@ import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 import { writeMarker } from '../transaction/complete-participants.js';
+import { SECRET_CHECK_MS } from './link-secrets.js';
 import { LinkSynchronizer } from './link-synchronizer.js';
 import type { MirrorController } from './link-synchronizer.js';
 import { MirrorMetrics } from './mirror-metrics.js';
@@ -52,6 +54,8 @@ export class Mirrors {
   readonly #partitions = new Map<ReplicaPartition, MirrorPartition>();
   /** Serializes the aborts of transactions that promotions have left open. */
   #endings = Promise.resolve();
+  /** Runs while there are links. */
+  #secretCheck: Timer | undefined;
   #isServing = false;
 
   constructor(options: MirrorsOptions) {
@@ -77,6 +81,8 @@ export class Mirrors {
 
   stop(): void {
     this.#isServing = false;
+    this.#secretCheck?.cancel();
+    this.#secretCheck = undefined;
     this.#stopWhere(() => true);
     for (const synchronizer of this.#synchronizers.values()) synchronizer.stop();
     this.#synchronizers.clear();
@@ -142,6 +148,31 @@ export class Mirrors {
       }
       if (synchronizer === undefined && isLocal) this.#keep(link);
     }
+    this.#scheduleSecretCheck();
+  }
+
+  #scheduleSecretCheck(): void {
+    const { environment, image } = this.#options;
+    if (image().configs.mirrors.size === 0) return;
+    this.#secretCheck ??= environment.timers.after(SECRET_CHECK_MS, () => {
+      this.#secretCheck = undefined;
+      this.#checkSecrets();
+      this.#scheduleSecretCheck();
+    });
+  }
+
+  /** Reconnects the links whose secrets were replaced, and the unusable ones whose files have been repaired. */
+  #checkSecrets(): void {
+    const { environment, image } = this.#options;
+    const stale = [...this.#sources.values()].filter(({ hasStaleSecrets }) => hasStaleSecrets);
+    for (const { link } of stale) {
+      environment.logger.info('Reconnecting a cluster link because a secret file has changed', { link });
+      this.#disconnect(link);
+    }
+    const repaired = [...this.#unusable.keys()].filter((link) => this.#connect(link) !== undefined);
+    if (stale.length + repaired.length === 0) return;
+    this.#linksChanged();
+    for (const topic of image().topics.values()) this.#topicChanged(topic, topic);
   }
 
   #keep(link: string): void {
@@ -161,9 +192,14 @@ export class Mirrors {
   #source(link: string): SourceCluster | undefined {
     const existingSource = this.#sources.get(link);
     if (existingSource !== undefined) return existingSource;
+    const isUnusable = this.#unusable.get(link)?.entries === this.#options.image().configs.mirrors.get(link);
+    return isUnusable ? undefined : this.#connect(link);
+  }
+
+  #connect(link: string): SourceCluster | undefined {
     const { image, environment, kafkaLink, onFault } = this.#options;
     const entries = image().configs.mirrors.get(link);
-    if (entries === undefined || this.#unusable.get(link)?.entries === entries) return undefined;
+    if (entries === undefined) return undefined;
     try {
       const source = new SourceCluster({ link, entries, environment, kafkaLink, onFault });
       this.#sources.set(link, source);
@@ -172,9 +208,10 @@ export class Mirrors {
     } catch (thrown) {
       if (thrown instanceof InvariantError) throw thrown;
       const error = toBarnabasError(thrown);
+      const isReported = this.#unusable.get(link)?.error.message === errorToProto(error).message;
       this.#unusable.set(link, { entries, error: errorToProto(error) });
-      const action = 'fix its configuration with "barnabas mirrors alter"';
-      environment.logger.error('Cluster link is unusable', { action, link, error: error.message });
+      const action = 'provide the file, or fix its configuration with "barnabas mirrors alter"';
+      if (!isReported) environment.logger.error('Cluster link is unusable', { action, link, error: error.message });
       return undefined;
     }
   }

@@ -1,6 +1,6 @@
 /**
  * A link's connection to its source cluster: an ordinary client with the link's address and credentials, plus this
- * broker's fetch window and rate limit. It is replaced when the link's configuration changes. For an Apache Kafka
+ * broker's fetch window and rate limit. It is replaced when the link's configuration or secrets change. For an Apache Kafka
  * source, the client goes through in-process adapter services that are supplied to the broker (`OpenKafkaLink`).
  */
 import { BarnabasClient } from '@barnabas/client';
@@ -15,6 +15,7 @@ import type { TopicImage } from '@barnabas/metadata';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { Connector, Environment, SecuritySettings } from '@barnabas/rpc';
 import { TokenBucket } from '../replication/throttle.js';
+import { digestOfSecrets } from './link-secrets.js';
 import { SourceEndOffsets } from './source-end-offsets.js';
 
 export type LinkConfig = ReturnType<typeof mirrorConfig.parse>;
@@ -64,6 +65,7 @@ export class SourceCluster {
   readonly #client: BarnabasClient;
   /** Undefined if the source is a Barnabas cluster. */
   readonly #kafka: KafkaLink | undefined;
+  readonly #secrets: string | undefined;
   #clusterId = '';
 
   /** Throws INVALID_CONFIG, for example if a file is missing. */
@@ -74,6 +76,8 @@ export class SourceCluster {
     const { clock, timers, random, logger } = environment;
     const clientId = `mirror-${link}`;
     const servers = this.config['bootstrap.servers'] ?? '';
+    // First, so that a file which changes during construction counts as replaced.
+    this.#secrets = digestOfSecrets(this.config);
     const security = securityOf(this.config);
     const isKafka = this.config['source.type'] === 'kafka';
     this.#kafka = isKafka ? kafkaLink({ servers, clientId, security, timers, onFault }) : undefined;
@@ -102,6 +106,12 @@ export class SourceCluster {
 
   get admin(): Admin {
     return this.#client.admin();
+  }
+
+  /** Whether a file with a password, token or certificate has been replaced since this connection read it. */
+  get hasStaleSecrets(): boolean {
+    const current = digestOfSecrets(this.config);
+    return current !== undefined && current !== this.#secrets;
   }
 
   /** Empty until the source cluster has responded. */
