@@ -60,3 +60,5 @@ export { MAX_UNCOUNTED_OFFSETS, countPassedRecords, countQuery, recordsFound } f
 export type { CountedRange } from './consumer/record-counts.js';
 export { readAuditEvents } from './admin/audit-events.js';
 export type { AuditFilter, AuditPage, AuditQuery } from './admin/audit-events.js';
+export { preventExpiry } from './admin/state-topics.js';
+export { isProducerReplaced } from './transactions/replaced-producer.js';

@@ -1,4 +1,4 @@
-/** A topic-backed table whose reader fails. Callers must not wait forever. */
+/** A topic-backed table whose reader or producer fails, or whose topic was created by someone else. */
 import { silentLogger } from '@barnabas/common';
 import { Harness, onMethod, times } from '@barnabas/client/testing';
 import type { v1 } from '@barnabas/protocol';
@@ -59,4 +59,37 @@ test('a write to a Connect storage topic times out when the topic cannot be read
   const failed = harness.run(table.update(() => ({ two: 2 })));
   await expect(failed).rejects.toMatchObject({ errorName: 'REQUEST_TIMED_OUT' });
   await harness.run(table.close());
+});
+
+test('a write to a Connect storage topic succeeds after its transactional id has expired', async () => {
+  const table = await open();
+  await harness.run(table.update(() => ({ one: 1 })));
+  harness.cluster.intercept(
+    times(1, onMethod('EndTransaction', { kind: 'error', error: 'INVALID_PRODUCER_ID_MAPPING' })),
+  );
+  await harness.run(table.update(() => ({ two: 2 })));
+  expect(table.get('two')).toBe(2);
+  await harness.run(table.close());
+});
+
+describe('an existing Connect storage topic that expires records', () => {
+  beforeEach(async () => {
+    const configs = { 'cleanup.policy': 'compact,delete', 'retention.ms': '1000', 'retention.bytes': '1000' };
+    await harness.run(harness.client.admin().createTopics([{ name: 'configs', partitions: 1, configs }]));
+  });
+
+  test('loses its retention limits', async () => {
+    const table = await open();
+    const [described] = await harness.run(harness.client.admin().describeConfigs([{ type: 'topic', name: 'configs' }]));
+    const configs = Object.fromEntries(described?.entries.map(({ key, value }) => [key, value]) ?? []);
+    expect(configs).toMatchObject({ 'retention.ms': '-1', 'retention.bytes': '-1' });
+    await harness.run(table.close());
+  });
+
+  test('is rejected if it cannot be altered', async () => {
+    harness.cluster.intercept(
+      onMethod('IncrementalAlterConfigs', { kind: 'error', error: 'TOPIC_AUTHORIZATION_FAILED' }),
+    );
+    await expect(open()).rejects.toThrow('Set its cleanup.policy to compact');
+  });
 });

@@ -5,24 +5,21 @@
  * producer fences the earlier ones:
  *   1. The worker initializes its producer, unless it still has one, and reads the topic to the end.
  *   2. It computes the changes and writes them in a transaction.
- *   3. If another worker has initialized a producer since, the commit is rejected and the worker returns to step 1.
+ *   3. If another worker has initialized a producer since, or the id has expired, the commit is rejected and the
+ *      worker returns to step 1.
  * A successful commit is therefore always based on the latest state.
  */
 import type { BarnabasClient, Producer, ProducerRecord } from '@barnabas/client';
 import type { TopicFollower } from '@barnabas/client/follower';
+import { isProducerReplaced } from '@barnabas/client/internals';
 import { sleep } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
-import { BarnabasError, toBarnabasError, parseJson, stringifyJson } from '@barnabas/protocol';
+import { toBarnabasError, parseJson, stringifyJson } from '@barnabas/protocol';
 import type { StorageTopic } from '../config/worker-keys.js';
 import { badRequest } from '../errors.js';
 import type { Changes, Table } from './table.js';
-import { catchUp, countPartitions, createIfMissing, followerOf, TRANSACTION_MS } from './topics.js';
+import { catchUp, countPartitions, followerOf, prepareStorageTopic, TRANSACTION_MS } from './topics.js';
 
-const FENCED: readonly BarnabasError['errorName'][] = [
-  'PRODUCER_FENCED',
-  'INVALID_PRODUCER_EPOCH',
-  'INVALID_TXN_STATE',
-];
 const MAX_ATTEMPTS = 20;
 const BACKOFF_MS = 50;
 const RETRY_DELAY_MS = 1_000;
@@ -60,7 +57,7 @@ export class TopicTable implements Table {
   /** Creates the topic if it does not exist. Resolves once it has been read to the end. */
   static async open(options: TopicTableOptions): Promise<TopicTable> {
     const { client, topic } = options;
-    await createIfMissing(client.admin(), { ...topic, configs: { 'cleanup.policy': 'compact' } });
+    await prepareStorageTopic(client.admin(), topic, options.logger);
     const partitions = await countPartitions(client, topic.name);
     // The leader is the worker that is assigned the connector topic's only partition.
     if (options.isOrdered === true && partitions !== 1) {
@@ -125,8 +122,7 @@ export class TopicTable implements Table {
       } catch (error) {
         this.#locked = undefined;
         await producer.close(1_000);
-        const isFenced = error instanceof BarnabasError && FENCED.includes(error.errorName);
-        if (!isFenced || tries === MAX_ATTEMPTS) throw error;
+        if (!isProducerReplaced(error) || tries === MAX_ATTEMPTS) throw error;
         // Add jitter, because two workers that retry at the same time would fence each other again.
         await sleep(this.#options.client.router.environment.timers, Math.random() * BACKOFF_MS * tries);
       }

@@ -2,6 +2,8 @@
 import type { Admin, BarnabasClient, ConsumerRecord, NewTopic } from '@barnabas/client';
 import { TopicFollower } from '@barnabas/client/follower';
 import type { TopicFollowerParts } from '@barnabas/client/follower';
+import { preventExpiry } from '@barnabas/client/internals';
+import type { Logger } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 
 /**
@@ -13,17 +15,24 @@ export const TRANSACTION_MS = 10_000;
 export const isError = (error: unknown, name: BarnabasError['errorName']): boolean =>
   error instanceof BarnabasError && error.errorName === name;
 
-/** Creates a topic if it does not exist. The replication factor is capped at the number of brokers. */
-export async function createIfMissing(admin: Admin, topic: NewTopic): Promise<void> {
+/** Creates a topic, or returns false if it exists. The replication factor is capped at the number of brokers. */
+export async function createIfMissing(admin: Admin, topic: NewTopic): Promise<boolean> {
   try {
     await admin.createTopics([topic]);
+    return true;
   } catch (error) {
-    if (isError(error, 'TOPIC_ALREADY_EXISTS')) return;
+    if (isError(error, 'TOPIC_ALREADY_EXISTS')) return false;
     if (!isError(error, 'INVALID_REPLICATION_FACTOR') || topic.replicationFactor === undefined) throw error;
     const { brokers } = await admin.describeCluster();
     if (brokers.length === 0 || brokers.length >= topic.replicationFactor) throw error;
-    await createIfMissing(admin, { ...topic, replicationFactor: brokers.length });
+    return createIfMissing(admin, { ...topic, replicationFactor: brokers.length });
   }
+}
+
+/** Creates a compacted topic for the runtime's state, or makes sure that an existing one keeps its records. */
+export async function prepareStorageTopic(admin: Admin, topic: NewTopic, logger: Logger): Promise<void> {
+  if (await createIfMissing(admin, { ...topic, configs: { 'cleanup.policy': 'compact' } })) return;
+  await preventExpiry(admin, topic.name, { warn: (message, action) => logger.warn(message, { action }) });
 }
 
 export async function countPartitions(client: BarnabasClient, topic: string): Promise<number> {

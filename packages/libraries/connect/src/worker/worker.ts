@@ -20,7 +20,7 @@ import type { ClientSettings, WorkerSettings } from '../config/worker-keys.js';
 import { MemoryTable } from '../storage/table.js';
 import type { Changes, Table } from '../storage/table.js';
 import { TopicTable } from '../storage/topic-table.js';
-import { createIfMissing } from '../storage/topics.js';
+import { prepareStorageTopic } from '../storage/topics.js';
 import type { RunningTask, TaskListener, TaskSpec } from '../task/task-spec.js';
 import { startTask } from '../task/task-runner.js';
 import { startInThread } from '../task/thread.js';
@@ -132,7 +132,7 @@ export class Worker {
     };
     const client = new BarnabasClient({ ...given, clientId: `connect-${options.address}` });
     try {
-      await createIfMissing(client.admin(), { ...settings.topics.offset, configs: { 'cleanup.policy': 'compact' } });
+      await prepareStorageTopic(client.admin(), settings.topics.offset, logger ?? silentLogger);
       const open = (use: 'config' | 'status'): Promise<Table> =>
         options.isDistributed
           ? TopicTable.open({

@@ -2,10 +2,12 @@
  * Names repartition and changelog topics, computes the partition counts that the tasks need, and creates the topics.
  */
 import type { Admin, NewTopic, TopicPartition } from '@barnabas/client';
+import { preventExpiry } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
 import { StreamsError } from '../errors.js';
 import type { Topology } from '../topology/graph.js';
 import type { SubTopology } from '../topology/nodes.js';
+import type { Notices } from './operator-warnings.js';
 import type { ChangelogInfo } from './restore.js';
 
 const DAY_MS = 86_400_000;
@@ -67,11 +69,12 @@ export async function prepareTopics(
     readonly replicationFactor: number | undefined;
     readonly topicConfigs?: Readonly<Record<string, string>> | undefined;
     readonly admin: Admin;
+    readonly notices: Notices;
     /** The counts with which the application is running. Those topics may have been deleted since. */
     readonly known?: PartitionCounts;
   },
 ): Promise<PartitionCounts> {
-  const { applicationId, replicationFactor, topicConfigs, admin, known } = options;
+  const { applicationId, replicationFactor, topicConfigs, admin, notices, known } = options;
   const names = new TopicNames(applicationId, topology);
   if (topology.hasPatterns && known === undefined) await discover(topology, names, admin);
   const subTopologies = topology.subTopologies();
@@ -115,7 +118,7 @@ export async function prepareTopics(
             },
           })),
   );
-  await createMissing(admin, [...repartition, ...changelogs]);
+  await createMissing(admin, [...repartition, ...changelogs], notices);
   return counts;
 }
 
@@ -226,7 +229,7 @@ export function checkCopartitioned(
   }
 }
 
-async function createMissing(admin: Admin, topics: readonly NewTopic[]): Promise<void> {
+async function createMissing(admin: Admin, topics: readonly NewTopic[], notices: Notices): Promise<void> {
   for (const topic of topics) {
     try {
       await admin.createTopics([topic]);
@@ -234,7 +237,15 @@ async function createMissing(admin: Admin, topics: readonly NewTopic[]): Promise
       // Another instance may have created the topic first.
       if (!(error instanceof BarnabasError) || error.errorName !== 'TOPIC_ALREADY_EXISTS') throw error;
       const [existing] = await admin.describeTopics([topic.name]);
-      if (existing?.partitions.length === topic.partitions) continue;
+      if (existing?.partitions.length === topic.partitions) {
+        // An operator may have added retention to a compacted changelog, to expire old keys.
+        const options = {
+          allowsExpiryIfCompacted: true,
+          warn: (text: string, action: string) => notices.warn(text, action),
+        };
+        if (topic.configs?.['cleanup.policy'] === 'compact') await preventExpiry(admin, topic.name, options);
+        continue;
+      }
       throw new StreamsError(
         'TOPOLOGY',
         `Internal topic ${topic.name} has a partition count of ${existing?.partitions.length ?? 0}, but the topology requires ${topic.partitions ?? 1}. Reset the application, or use a different application id.`,

@@ -537,3 +537,15 @@ test('a streams application creates internal topics with the given configuration
     'retention.ms': '-1',
   });
 });
+
+test('a streams application removes the retention of a changelog that is not compacted', async () => {
+  const warn = jest.spyOn(console, 'warn').mockImplementation(() => {});
+  const name = 'app-counts-changelog';
+  const configs = { 'cleanup.policy': 'delete', 'retention.ms': '1000' };
+  await client.admin().createTopics([{ name, partitions: 2, configs }]);
+  await start(wordCount());
+  const [described] = await client.admin().describeConfigs([{ type: 'topic', name }], { keys: ['retention.ms'] });
+  expect(described?.entries).toMatchObject([{ value: '-1' }]);
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining(`Topic ${name} stores state`));
+  warn.mockRestore();
+});

@@ -226,7 +226,13 @@ export class Streams {
       const admin = this.#client.admin();
       await waitForCluster(admin, this.#options.client);
       this.#counts = new Map(
-        await prepareTopics(this.#topology, { applicationId, replicationFactor, topicConfigs, admin }),
+        await prepareTopics(this.#topology, {
+          applicationId,
+          replicationFactor,
+          topicConfigs,
+          admin,
+          notices: this.#notices,
+        }),
       );
       this.#globals = new GlobalStores(this.#topology, {
         ...this.#options,
@@ -457,6 +463,7 @@ export class Streams {
       replicationFactor,
       topicConfigs,
       admin,
+      notices: this.#notices,
       known,
     });
     for (const [topic, partitions] of counts) this.#counts.set(topic, partitions);

@@ -8,11 +8,10 @@
  */
 import { Producer } from '@barnabas/client';
 import type { AppendCondition, OpenTransaction, ProducerRecord } from '@barnabas/client';
-import { callTransactionCoordinator } from '@barnabas/client/internals';
+import { callTransactionCoordinator, isProducerReplaced } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { assert } from '@barnabas/common';
 import { BarnabasError, toStoredHeader, v1 } from '@barnabas/protocol';
-import type { ErrorName } from '@barnabas/protocol';
 import type { IdleProducers } from './idle-producers.js';
 import { RequestIdentity } from './request-identity.js';
 
@@ -21,13 +20,6 @@ const DESCRIBE_TIMEOUT_MS = 10_000;
 /** Bounds a cached list. The coordinator stores fewer requests. */
 const MAX_CACHED_REQUEST_BYTES = 1_024;
 const DUPLICATE: v1.TransactResponse = { committed: true, preparedState: '', duplicate: true };
-/** The errors of a producer that was fenced, or whose id has expired. */
-const REPLACED: ReadonlySet<ErrorName> = new Set([
-  'PRODUCER_FENCED',
-  'INVALID_PRODUCER_EPOCH',
-  'INVALID_PRODUCER_ID_MAPPING',
-  'INVALID_TXN_STATE',
-]);
 
 export class ThinTransaction {
   readonly #router: ClusterRouter;
@@ -55,7 +47,7 @@ export class ThinTransaction {
 
   /** Whether the cached producer was fenced and this transaction is certainly not committed, so it can be repeated. */
   wasReplaced(error: unknown): boolean {
-    if (!(error instanceof BarnabasError) || !REPLACED.has(error.errorName)) return false;
+    if (!isProducerReplaced(error)) return false;
     const isUncommitted = this.#transaction === undefined || this.#producer?.isInTransaction === true;
     return this.#isReused && (isUncommitted || this.#identity?.digest !== undefined);
   }
