@@ -120,6 +120,7 @@ export class SqlSite {
         maxQueryBytes,
         newId,
         ownership: this.#parts.names.ownership(access),
+        isMirrored: (topic) => this.#parts.names.isMirrored(topic),
         topic: SQL_TOPIC,
         runsQueries: true,
         stateDirectory: stateDirectory ?? this.#temporary,

@@ -1,5 +1,5 @@
 /** Follows the names of topics and tenants, and combines them with the ACLs for the SQL engine's ownership rules. */
-import { Tenants } from '@barnabas/edge/local-server';
+import { isMirror, SQL_TOPIC, Tenants } from '@barnabas/edge/local-server';
 import type { CallerAccess, MetadataImage, MetadataPublisher } from '@barnabas/edge/local-server';
 import type { Ownership } from '@barnabas/sql';
 
@@ -11,6 +11,13 @@ export class ClusterNames implements MetadataPublisher {
 
   publish(_changes: unknown, image: MetadataImage): void {
     this.#image = image;
+  }
+
+  /** A link may mirror a query's definition before its output topic, so a missing topic counts if `_sql` does. */
+  isMirrored(name: string): boolean {
+    const topics = this.#image?.topics;
+    const topic = topics?.named(name) ?? topics?.named(SQL_TOPIC);
+    return topic !== undefined && isMirror(topic);
   }
 
   /** Undefined if ACLs are disabled. */

@@ -1,6 +1,9 @@
 /**
  * Runs the queries stored in `_sql`. Each is a streams application whose tasks are shared among all nodes that run
  * queries. A failed query is restarted with increasing backoff.
+ *
+ * A paused query stays in its group. Otherwise its offsets would expire while its state and output remain, and it would
+ * process its input twice.
  */
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
@@ -28,6 +31,8 @@ export interface QueryRunnerParts {
   readonly schemas: SchemaDecoder;
   /** Undefined if ACLs are disabled. */
   readonly ownership?: Ownership | undefined;
+  /** Whether a query's output topic is mirrored from another cluster, or is about to be. Default: none is. */
+  readonly isMirrored?: (topic: string) => boolean;
   readonly stateDirectory: string;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -62,12 +67,15 @@ export class QueryRunner {
 
   constructor(private readonly parts: QueryRunnerParts) {}
 
-  /** Starts new queries, and stops those that were removed, paused or changed, or whose creator lost a right. */
+  /**
+   * Starts, pauses and resumes queries. Stops those that were removed or changed, whose results are mirrored, or whose
+   * creator lost a right.
+   */
   follow(definitions: Definitions): void {
     if (this.#isClosed) return;
     const wanted = new Map(
       definitions.all.flatMap((definition) =>
-        definition.query === undefined || definition.query.isPaused
+        definition.query === undefined || this.#isMirrored(definition)
           ? []
           : [[applicationOf(definition), definition] as const],
       ),
@@ -85,14 +93,23 @@ export class QueryRunner {
     this.#revoked = revoked;
     for (const id of this.#running.keys()) if (!wanted.has(id)) void this.#end(id);
     for (const [id, definition] of wanted) {
-      if (this.#running.has(id)) continue;
       const catalog = (name: string) => definitions.relation(name);
-      this.#running.set(id, new RunningQuery(definition, catalog, this.parts));
+      const running = this.#running.get(id) ?? new RunningQuery(definition, catalog, this.parts);
+      this.#running.set(id, running);
+      running.setPaused(definition.query?.isPaused === true);
     }
+  }
+
+  #isMirrored({ relation }: Definition): boolean {
+    return this.parts.isMirrored?.(relation.topic) === true;
   }
 
   stateOf(definition: Definition): QueryState {
     if (definition.query?.isPaused === true) return { state: 'PAUSED', skipped: 0, problem: undefined };
+    if (this.#isMirrored(definition)) {
+      const problem = `topic ${definition.relation.topic} is mirrored from another cluster; the query runs here once it is promoted`;
+      return { state: 'PAUSED', skipped: 0, problem };
+    }
     const problem = this.#revoked.get(applicationOf(definition));
     if (problem !== undefined) return { state: 'FAILED', skipped: 0, problem };
     return this.#running.get(applicationOf(definition))?.state ?? { state: 'STARTING', skipped: 0, problem: undefined };
@@ -152,6 +169,7 @@ class RunningQuery {
   #skipped = 0;
   #problem: string | undefined;
   #hasFailed = false;
+  #isPaused = false;
 
   constructor(
     private readonly definition: Definition,
@@ -165,6 +183,13 @@ class RunningQuery {
     const isRunning = this.#streams?.state === 'RUNNING';
     const state = isRunning ? 'RUNNING' : this.#hasFailed ? 'FAILED' : 'STARTING';
     return { state, skipped: this.#skipped, problem: this.#problem };
+  }
+
+  setPaused(isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return;
+    this.#isPaused = isPaused;
+    if (isPaused) this.#streams?.pause();
+    else this.#streams?.resume();
   }
 
   async close(timeoutMs?: number): Promise<void> {
@@ -196,6 +221,7 @@ class RunningQuery {
       return;
     }
     this.#streams = streams;
+    if (this.#isPaused) streams.pause();
     streams.onStateChange((state) => {
       if (state !== 'RUNNING') return;
       this.#hasFailed = false;

@@ -1,0 +1,88 @@
+/** A persistent query keeps its position and its state together while it is paused, and on a standby cluster. */
+import type { BarnabasClient } from '@barnabas/client';
+import { endOf, link, problemsOf } from '../support/mirrors';
+import { Nodes, until } from '../support/nodes';
+
+const CONFIG = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 };
+
+let nodes: Nodes;
+let west: BarnabasClient;
+let east: BarnabasClient;
+let westBootstrap: string;
+let clicks = 0;
+
+async function sql<Row = Record<string, unknown>>(client: BarnabasClient, text: string): Promise<Row[]> {
+  const rows: Row[] = [];
+  for await (const row of client.sql<Row>(text)) rows.push(row);
+  return rows;
+}
+
+async function click(client: BarnabasClient): Promise<void> {
+  await client.producer().send({ topic: 'clicks', value: `{"n":${++clicks}}` });
+}
+
+async function expectExactCount(client: BarnabasClient): Promise<void> {
+  await until(async () => (await sql(client, 'SELECT last FROM totals'))[0]?.['last'] === clicks);
+  expect(await sql(client, 'SELECT c FROM totals')).toEqual([{ c: clicks }]);
+}
+
+const queryOf = async (client: BarnabasClient) => JSON.stringify(await sql(client, 'SHOW QUERIES'));
+
+beforeAll(async () => {
+  nodes = new Nodes();
+  const started = await Promise.all(['west', 'east'].map((name) => nodes.start({ name, config: CONFIG })));
+  [west, east] = started.map((node) => nodes.client(node)) as [BarnabasClient, BarnabasClient];
+  westBootstrap = started[0]?.bootstrap ?? '';
+  await west.admin().createTopics([{ name: 'clicks', partitions: 1 }]);
+  await click(west);
+  await sql(west, 'CREATE STREAM clicks (n BIGINT)');
+  await sql(west, 'CREATE TABLE totals AS SELECT n > 0 AS k, count(*) AS c, max(n) AS last FROM clicks GROUP BY n > 0');
+  await expectExactCount(west);
+}, 180_000);
+afterAll(() => nodes?.close(), 180_000);
+
+test('a paused query processes nothing, and stays in its group so that its offsets do not expire', async () => {
+  const members = async () => {
+    const groups = (await west.admin().listGroups()).map(({ groupId }) => groupId);
+    const described = await west.admin().describeGroups(groups.filter((id) => id.startsWith('sql-totals')));
+    return described.flatMap((group) => group.members.map(({ memberId }) => memberId));
+  };
+  const before = await members();
+  await sql(west, 'PAUSE totals');
+  // Once this later query runs, the node has applied the pause.
+  await sql(west, 'CREATE STREAM copied AS SELECT n FROM clicks');
+  const copied = async () => (await sql(west, 'SELECT n FROM copied')).length === clicks;
+  await until(copied);
+  await click(west);
+  await until(copied);
+  expect(await sql(west, 'SELECT c FROM totals')).toEqual([{ c: clicks - 1 }]);
+  expect([before.length, await members()]).toEqual([1, before]);
+  await sql(west, 'TERMINATE copied');
+  await sql(west, 'RESUME totals');
+  await expectExactCount(west);
+});
+
+test('a standby does not run a query whose results it mirrors, and continues it after a promotion', async () => {
+  await link(east, 'to-west', westBootstrap, { topics: '_sql|clicks|totals' });
+  for (const topic of ['_sql', 'clicks', 'totals'])
+    await until(async () => (await endOf(east, topic)) === (await endOf(west, topic)));
+  expect(await queryOf(east)).toContain('topic totals is mirrored from another cluster');
+
+  await link(east, 'to-west', westBootstrap, { topics: '.*' });
+  const topics = (await west.admin().listTopics()).map(({ name }) => name);
+  const group =
+    (await west.admin().listGroups()).find(({ groupId }) => groupId.startsWith('sql-totals'))?.groupId ?? '';
+  const stateOf = async (client: BarnabasClient) => {
+    const offsets = await client
+      .admin()
+      .listGroupOffsets(group)
+      .catch(() => []);
+    const ends = await Promise.all(topics.map((topic) => endOf(client, topic)));
+    return JSON.stringify([ends, offsets.map(({ topic, offset }) => `${topic} ${offset}`).sort()]);
+  };
+  await until(async () => (await stateOf(east)) === (await stateOf(west)));
+  expect(await problemsOf(east, 'to-west')).toBe('');
+  await east.admin().alterMirrors('to-west', 'promote');
+  await click(east);
+  await expectExactCount(east);
+});
