@@ -52,7 +52,7 @@ function positions(sourceOffsets: Offsets, hidden: Offsets = {}) {
     state,
     committed,
     writes: () => writes,
-    follow: () => followed.follow([pair], () => true),
+    follow: () => followed.follow([pair], () => true, jest.fn()),
     promoteWhenAsked: () => (onFetch = () => (state.mirror = 'promoted')),
   };
 }

@@ -13,6 +13,7 @@ import type { Admin, FetchedOffset, OffsetToCommit } from '@barnabas/client';
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { DeletionDetector, syncEachGroup, hasLocalMembers, reportRemovedOffsets } from './group-sync-helpers.js';
+import type { CapListener } from './group-sync-helpers.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
 type LocalAdmin = Pick<
@@ -39,18 +40,27 @@ export class GroupOffsetSync {
   ) {}
 
   /** Synchronizes the groups, and returns the failures of those that could not be synchronized. */
-  async follow(pairs: readonly MirroredTopic[], isFollowed: (groupId: string) => boolean): Promise<readonly string[]> {
+  async follow(
+    pairs: readonly MirroredTopic[],
+    isFollowed: (groupId: string) => boolean,
+    onCapped: CapListener,
+  ): Promise<readonly string[]> {
     if (pairs.length === 0) return [];
     this.#missing.begin();
     const [listed, local] = await Promise.all([this.source.admin.listGroups(), this.admin.listGroups()]);
     const sourceGroupIds = new Set(listed.map(({ groupId }) => groupId));
     const groupIds = new Set([...sourceGroupIds, ...local.map(({ groupId }) => groupId)]);
     return syncEachGroup('committed offsets of group', [...groupIds].filter(isFollowed), (groupId) =>
-      this.#syncGroup(groupId, sourceGroupIds.has(groupId), pairs),
+      this.#syncGroup(groupId, sourceGroupIds.has(groupId), pairs, onCapped),
     );
   }
 
-  async #syncGroup(groupId: string, isListed: boolean, pairs: readonly MirroredTopic[]): Promise<void> {
+  async #syncGroup(
+    groupId: string,
+    isListed: boolean,
+    pairs: readonly MirroredTopic[],
+    onCapped: CapListener,
+  ): Promise<void> {
     const ids = new Set(pairs.map(({ mirror }) => mirror.id));
     const copies = (await this.admin.listGroupOffsets(groupId)).filter(
       ({ topicId, mirrored }) => mirrored === true && ids.has(topicId),
@@ -65,7 +75,12 @@ export class GroupOffsetSync {
         return isKnown ? [{ mirror, partition, offset, metadata }] : [];
       },
     );
-    await this.#commit(groupId, wanted, new Map(copies.map((item) => [keyOf(item.topicId, item.partition), item])));
+    await this.#commit(
+      groupId,
+      wanted,
+      new Map(copies.map((item) => [keyOf(item.topicId, item.partition), item])),
+      onCapped,
+    );
     const retainedKeys = new Set(wanted.map(({ mirror, partition }) => keyOf(mirror.id, partition)));
     await this.#forget(
       groupId,
@@ -77,6 +92,7 @@ export class GroupOffsetSync {
     groupId: string,
     wanted: readonly OffsetToSync[],
     copies: ReadonlyMap<string, FetchedOffset>,
+    onCapped: CapListener,
   ): Promise<void> {
     const isPresent = ({ mirror, partition, offset, metadata }: OffsetToSync): boolean => {
       const copy = copies.get(keyOf(mirror.id, partition));
@@ -90,7 +106,11 @@ export class GroupOffsetSync {
     // Recheck for promotion after the wait. A promoted topic's offsets are committed by its own consumers.
     const { topics } = this.image();
     const due = changed
-      .map((item, index) => ({ ...item, offset: Math.min(item.offset, ends[index]?.offset ?? item.offset) }))
+      .map((item, index) => {
+        const offset = Math.min(item.offset, ends[index]?.offset ?? item.offset);
+        if (offset < item.offset) onCapped(item.mirror.name, item.partition, offset);
+        return { ...item, offset };
+      })
       .filter((item) => {
         const topic = topics.withId(item.mirror.id);
         return topic !== undefined && isMirror(topic) && !isPresent(item);

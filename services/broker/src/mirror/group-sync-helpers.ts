@@ -6,6 +6,9 @@ import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 /** Number of groups that are synchronized concurrently. */
 const MAX_CONCURRENT_GROUPS = 20;
 
+/** Called for each position that is capped at the end offset of its mirror, because the mirror lags. */
+export type CapListener = (mirror: string, partition: number, endOffset: number) => void;
+
 /** Synchronizes each group and returns the failures. One failing group does not block the others. */
 export async function syncEachGroup(
   label: string,

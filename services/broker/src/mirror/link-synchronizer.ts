@@ -15,7 +15,9 @@ import type { ControllerClient } from '@barnabas/metadata/follower';
 import type { LinkStatus } from '@barnabas/api';
 import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { ruleChanges } from './acl-sync.js';
+import { CommitFreshness } from './commit-freshness.js';
 import { GroupOffsetSync } from './group-offset-sync.js';
+import type { CapListener } from './group-sync-helpers.js';
 import { NameFilters } from './name-filters.js';
 import { ShareStateSync } from './share-state-sync.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
@@ -54,8 +56,7 @@ export class LinkSynchronizer {
   #timer: Timer | undefined;
   #isStopped = false;
   #problems: readonly string[] = ['The source cluster has not responded yet'];
-  /** Start time of the last refresh that synchronized all committed offsets. */
-  #commitsAsOf: number | undefined;
+  readonly #freshness = new CommitFreshness();
 
   constructor(parts: LinkSynchronizerParts) {
     this.#parts = parts;
@@ -67,7 +68,7 @@ export class LinkSynchronizer {
   }
 
   get status(): LinkStatus {
-    const asOf = this.#commitsAsOf;
+    const { asOf } = this.#freshness;
     const commitsAgeMs = asOf === undefined ? -1 : Math.round(this.#parts.clock.monotonic() - asOf);
     return { sourceClusterId: this.source.knownClusterId, problems: [...this.#problems], commitsAgeMs };
   }
@@ -118,14 +119,42 @@ export class LinkSynchronizer {
     }
     if (config['sync.topic.acls.enabled']) await this.#attempt(problems, () => this.#syncAcls(topics));
     if (config.groups === '') return;
+    await this.#syncGroups(topics, startedAt, problems);
+  }
+
+  async #syncGroups(topics: readonly TopicDescription[], startedAt: number, problems: string[]): Promise<void> {
+    const { config, admin } = this.source;
     const before = problems.length;
+    /** By the source's topic and partition. */
+    const capped = new Map<string, { topic: string; partition: number; mirrorEnd: number }>();
     for (const positions of [this.#positions, this.#shares]) {
       await this.#attempt(problems, async () => {
         const isFollowed = await this.#filters.get(config.groups, config['groups.exclude']);
-        problems.push(...(await positions.follow(this.#pairs(topics), isFollowed)));
+        const pairs = this.#pairs(topics);
+        const sourceNames = new Map(pairs.map(({ source, mirror }) => [mirror.name, source.name]));
+        const onCapped: CapListener = (mirror, partition, endOffset) => {
+          const topic = sourceNames.get(mirror) ?? mirror;
+          const key = `${partition}/${topic}`;
+          capped.set(key, {
+            topic,
+            partition,
+            mirrorEnd: Math.min(endOffset, capped.get(key)?.mirrorEnd ?? endOffset),
+          });
+        };
+        problems.push(...(await positions.follow(pairs, isFollowed, onCapped)));
       });
     }
-    if (problems.length === before) this.#commitsAsOf = startedAt;
+    if (problems.length > before || this.#isStopped) return;
+    const queries = [...capped.values()].map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const }));
+    const ends = queries.length === 0 ? [] : await admin.listOffsets(queries);
+    this.#freshness.record(
+      startedAt,
+      [...capped].map(([key, { mirrorEnd }], index) => ({
+        key,
+        mirrorEnd,
+        sourceEnd: ends[index]?.offset ?? Infinity,
+      })),
+    );
   }
 
   async #attempt(problems: string[], work: () => Promise<void>): Promise<void> {

@@ -66,11 +66,12 @@ function stateOf(groupId: string, startOffset: number): v1.ShareGroupState {
 
 let source: Groups;
 let local: Groups;
+const onCapped = jest.fn();
 let follow: () => Promise<readonly string[]>;
 beforeEach(() => {
   [source, local] = [new Groups(), new Groups()];
   const positions = new ShareStateSync({ admin: source.admin } as SourceCluster, local.admin, { warn: jest.fn() });
-  follow = () => positions.follow([pair, dead], () => true);
+  follow = () => positions.follow([pair, dead], () => true, onCapped);
 });
 
 test('share group mirroring copies share group state up to the end of the mirror, and writes it only when it changes', async () => {
@@ -86,6 +87,17 @@ test('share group mirroring copies share group state up to the end of the mirror
   source.states.set('workers', stateOf('workers', 5));
   await follow();
   expect(local.states.get('workers')?.partitions).toMatchObject([{ startOffset: 5 }]);
+});
+
+test('share group mirroring reports a partition whose state it has capped at the end of the mirror', async () => {
+  onCapped.mockClear();
+  const { partitions, ...state } = stateOf('workers', 10);
+  source.states.set('workers', { ...state, partitions: partitions.map((one) => ({ ...one, pages: [] })) });
+  await follow();
+  expect(onCapped).not.toHaveBeenCalled();
+  source.states.set('workers', stateOf('workers', 4));
+  await follow();
+  expect(onCapped.mock.calls).toEqual([['west.jobs', 0, 10]]);
 });
 
 test('share group mirroring reports a share group that cannot be copied, and still copies the others', async () => {

@@ -12,6 +12,7 @@ import type { Logger } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { DISCARD_POSITION, clipped } from '../share/core/index.js';
 import { DeletionDetector, syncEachGroup, hasLocalMembers, reportRemovedOffsets } from './group-sync-helpers.js';
+import type { CapListener } from './group-sync-helpers.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
 
 export class ShareStateSync {
@@ -24,22 +25,31 @@ export class ShareStateSync {
   ) {}
 
   /** Synchronizes the groups, and returns the failures of those that could not be synchronized. */
-  async follow(pairs: readonly MirroredTopic[], isFollowed: (groupId: string) => boolean): Promise<readonly string[]> {
+  async follow(
+    pairs: readonly MirroredTopic[],
+    isFollowed: (groupId: string) => boolean,
+    onCapped: CapListener,
+  ): Promise<readonly string[]> {
     if (pairs.length === 0) return [];
     this.#missing.begin();
     const [listed, local] = await Promise.all([listShareGroups(this.source.admin), listShareGroups(this.admin)]);
     const sourceGroupIds = new Set(listed);
     return syncEachGroup('share group', [...new Set([...listed, ...local])].filter(isFollowed), (groupId) =>
-      this.#syncGroup(groupId, sourceGroupIds.has(groupId), pairs),
+      this.#syncGroup(groupId, sourceGroupIds.has(groupId), pairs, onCapped),
     );
   }
 
-  async #syncGroup(groupId: string, isListed: boolean, pairs: readonly MirroredTopic[]): Promise<void> {
+  async #syncGroup(
+    groupId: string,
+    isListed: boolean,
+    pairs: readonly MirroredTopic[],
+    onCapped: CapListener,
+  ): Promise<void> {
     const local = await stateOf(this.admin, groupId);
     // An unlisted group may only be hidden from the link. A request for the group itself reveals that.
     if (!isListed && local?.mirrored !== true) return;
     const remote = await stateOf(this.source.admin, groupId);
-    const wanted = await this.#clampToLogEnds(remote === undefined ? [] : asMirrored(remote, pairs));
+    const wanted = await this.#clampToLogEnds(remote === undefined ? [] : asMirrored(remote, pairs), onCapped);
     const names = new Set(pairs.map(({ mirror }) => mirror.name));
     const known = new Map((local?.partitions ?? []).map((item) => [keyOf(item), item]));
     const retainedKeys = new Set(wanted.map(keyOf));
@@ -75,12 +85,20 @@ export class ShareStateSync {
     await this.#unlessActive(() => writeShareGroupState(this.admin, { ...state, partitions }).then(report));
   }
 
-  async #clampToLogEnds(partitions: readonly v1.ShareGroupPartitionState[]): Promise<v1.ShareGroupPartitionState[]> {
+  async #clampToLogEnds(
+    partitions: readonly v1.ShareGroupPartitionState[],
+    onCapped: CapListener,
+  ): Promise<v1.ShareGroupPartitionState[]> {
     if (partitions.length === 0) return [];
     const ends = await this.admin.listOffsets(
       partitions.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const })),
     );
-    return partitions.map((partition, index) => clipped(partition, ends[index]?.offset ?? 0));
+    return partitions.map((partition, index) => {
+      const endOffset = ends[index]?.offset ?? 0;
+      const kept = clipped(partition, endOffset);
+      if (!isSame(asState(kept), asState(partition))) onCapped(partition.topic, partition.partition, endOffset);
+      return kept;
+    });
   }
 
   async #unlessActive(write: () => Promise<void>): Promise<void> {
