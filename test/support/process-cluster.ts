@@ -12,6 +12,7 @@ import { NodeProcess } from './node-process.js';
 import { reservePort } from './ports.js';
 import { ownerOf } from './socket-owner.js';
 import { reportOnFailure } from './test-scope.js';
+import { startTimeout } from './load-clock.js';
 
 export type Role = 'controller' | 'broker' | 'gateway';
 
@@ -27,6 +28,8 @@ export interface ClusterOptions {
   /** Configuration of every node, as with --set. */
   readonly set: Readonly<Record<string, string | number>>;
   readonly logLevel: string;
+  /** The value of --grace-ms. Default: 10,000. */
+  readonly graceMs?: number;
   /** Gateways also have Kafka listeners. */
   readonly withKafka?: boolean;
   /** Brokers serve Kafka clients too. */
@@ -209,12 +212,13 @@ export class ProcessCluster {
     const { process } = node;
     if (process === undefined || process.hasExited) return;
     node.isExpectedToEnd = true;
-    const timer = setTimeout(() => {
-      this.#options.onUnexpectedExit?.(node, `has not stopped in ${3 * GRACE_MS} ms after SIGTERM and is killed`);
+    const timeoutMs = 3 * (this.#options.graceMs ?? GRACE_MS);
+    const cancelTimeout = startTimeout(timeoutMs, () => {
+      this.#options.onUnexpectedExit?.(node, `has not stopped in ${timeoutMs} ms after SIGTERM and is killed`);
       process.signal('SIGKILL');
-    }, 3 * GRACE_MS);
+    });
     await process.stop();
-    clearTimeout(timer);
+    cancelTimeout();
   }
 
   /** Sends SIGKILL to all nodes at once. */
@@ -260,7 +264,7 @@ export class ProcessCluster {
 
   #argsOf(node: ClusterNode, set: ClusterOptions['set']): readonly string[] {
     const { role, id, port, address, kafka } = node;
-    const { logLevel } = this.#options;
+    const { logLevel, graceMs = GRACE_MS } = this.#options;
     const ports: Readonly<Record<Role, readonly string[]>> = {
       controller: ['--controller-port', String(port)],
       broker: ['--broker-port', String(port), '--set', `advertised.listeners=CLIENT://${address}`],
@@ -275,7 +279,7 @@ export class ProcessCluster {
       ...['--cluster-id', this.clusterId, '--host', '127.0.0.1', '--http-port', String(node.httpPort), ...ports[role]],
       ...['--set', `controller.quorum.voters=${this.voters}`],
       ...Object.entries({ ...(kafka && kafkaPorts), ...set }).flatMap(([key, value]) => ['--set', `${key}=${value}`]),
-      ...['--log-level', logLevel, '--grace-ms', String(GRACE_MS), '--json', '--stop-with-stdin'],
+      ...['--log-level', logLevel, '--grace-ms', String(graceMs), '--json', '--stop-with-stdin'],
     ];
   }
 }

@@ -1,11 +1,17 @@
 /** The one way for tests to wait for a condition. */
 import { inspect } from 'node:util';
+import { startTimeout } from './load-clock.js';
 
 export interface UntilOptions {
   /** What is awaited, for the error message. Default: the source of the condition. */
   readonly what?: string;
-  /** Default: 45,000, below Jest's timeout, so that a failure names the condition. */
+  /**
+   * Default: 45,000, below Jest's timeout, so that a failure names the condition. Outside Jest, a busy machine extends it
+   * (load-clock.ts).
+   */
   readonly timeoutMs?: number;
+  /** Read after each attempt. The timeout restarts whenever the value changes, so it limits only a stall. */
+  readonly progress?: () => number | string | undefined;
   /** The pause between attempts. Default: one turn of the event loop at first, then growing to 50 ms. */
   readonly intervalMs?: number;
   /** Treat an error of the condition as "not yet", for example while a node restarts. */
@@ -13,7 +19,7 @@ export interface UntilOptions {
 }
 
 // Captured at load, so that fake timers do not stop the wait.
-const { setTimeout: realSetTimeout, clearTimeout: realClearTimeout, setImmediate: realSetImmediate } = globalThis;
+const { setTimeout: realSetTimeout, setImmediate: realSetImmediate } = globalThis;
 const QUICK_ATTEMPTS = 50;
 const TIMED_OUT = Symbol('timed out');
 
@@ -28,13 +34,13 @@ export async function until<T>(
   options: UntilOptions | string = {},
 ): Promise<T> {
   const untilOptions: UntilOptions = typeof options === 'string' ? { what: options } : options;
-  const { what = condition.toString(), timeoutMs = 45_000, intervalMs, retryErrors = false } = untilOptions;
+  const { what = condition.toString(), timeoutMs = 45_000, intervalMs, retryErrors = false, progress } = untilOptions;
   // Created before the first await, so that its stack shows the caller.
   const failure = new WaitTimeout();
-  let timer: NodeJS.Timeout | undefined;
-  const deadline = new Promise<typeof TIMED_OUT>((resolve) => {
-    timer = realSetTimeout(() => resolve(TIMED_OUT), timeoutMs);
-  });
+  let expire = (): void => {};
+  const deadline = new Promise<typeof TIMED_OUT>((resolve) => (expire = () => resolve(TIMED_OUT)));
+  let cancelTimeout = startTimeout(timeoutMs, expire);
+  let reached = progress?.();
   let last = 'The first attempt has not returned.';
   try {
     for (let attempt = 1; ; attempt++) {
@@ -47,6 +53,12 @@ export async function until<T>(
         if (!retryErrors) throw error;
         last = `Attempt ${attempt} threw ${String(error)}`;
       }
+      const before = reached;
+      reached = progress?.();
+      if (!Object.is(reached, before)) {
+        cancelTimeout();
+        cancelTimeout = startTimeout(timeoutMs, expire);
+      }
       const pauseMs = intervalMs ?? Math.min(attempt - QUICK_ATTEMPTS, 50);
       const pause = new Promise((resolve) =>
         pauseMs > 0 ? realSetTimeout(resolve, pauseMs) : realSetImmediate(resolve),
@@ -54,9 +66,10 @@ export async function until<T>(
       if ((await Promise.race([pause, deadline])) === TIMED_OUT) break;
     }
   } finally {
-    realClearTimeout(timer);
+    cancelTimeout();
   }
-  failure.message = `Timed out after ${timeoutMs} ms waiting for: ${what}\n${last}`;
+  const limit = `${timeoutMs} ms${progress === undefined ? '' : ' without progress'}`;
+  failure.message = `Timed out after ${limit} waiting for: ${what}\n${last}`;
   throw failure;
 }
 
@@ -69,9 +82,17 @@ export async function waitFor(
   await until(condition, { what, timeoutMs: 300_000, intervalMs: 200, ...options });
 }
 
+/** `waitFor` for work that is already running. Settles like the work, unless it times out first. */
+export async function waitForEnd<T>(what: string, work: Promise<T>, options: UntilOptions = {}): Promise<T> {
+  let hasEnded = false;
+  const ended = work.finally(() => (hasEnded = true));
+  await Promise.race([ended, waitFor(what, () => hasEnded, { intervalMs: 50, ...options })]);
+  return ended;
+}
+
 /** Like `waitFor`, for a suite that reports a timeout as a finding and continues. Returns false at the deadline. */
-export function isMetInTime(condition: () => boolean | Promise<boolean>, timeoutMs = 180_000): Promise<boolean> {
-  return until(condition, { timeoutMs, intervalMs: 200 }).catch((error: unknown) => {
+export function isMetInTime(condition: () => boolean | Promise<boolean>, options: UntilOptions = {}): Promise<boolean> {
+  return until(condition, { timeoutMs: 180_000, intervalMs: 200, ...options }).catch((error: unknown) => {
     if (error instanceof WaitTimeout) return false;
     throw error;
   });

@@ -41,7 +41,9 @@ async function check(stage: string, readers: readonly Reader[], { client, topics
     }));
     return problemsIn(output, expected);
   };
-  await isMetInTime(() => readers.every((reader) => reader.hasExited || problemsOf(reader).length === 0), TIMEOUT_MS);
+  await isMetInTime(() => readers.every((reader) => reader.hasExited || problemsOf(reader).length === 0), {
+    timeoutMs: TIMEOUT_MS,
+  });
   const problems = readers.flatMap((reader) => problemsOf(reader).map((problem) => `${reader.title}: ${problem}`));
   console.log(
     [`${stage}: ${readers.length} readers of ${topics.length} topics, ${problems.length} problems`, ...problems].join(

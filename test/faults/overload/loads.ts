@@ -17,6 +17,7 @@ export interface Run {
   readonly probe: Probe;
   /** Multiplies the numbers of clients and jobs. */
   readonly scale: number;
+  readonly checksLatency: boolean;
   check(isMet: boolean, text: string): void;
 }
 
@@ -24,6 +25,8 @@ const VALUE = randomBytes(1_000_000);
 const MEASURE_MS = 15_000;
 const STALL_MS = 20_000;
 const PRODUCE_MS = 30_000;
+/** How much longer the producers retry while none has succeeded. */
+const FIRST_ACKNOWLEDGEMENT_MS = 300_000;
 const EARLIEST: v1.StartPosition = { position: { $case: 'earliest', earliest: true } };
 
 const requestOf = (topic: string, key: string): v1.ProduceRequest => {
@@ -83,7 +86,7 @@ function stallConsumer(crowd: Crowd, client: number, topic: string): void {
 }
 
 /** Consumers with a backlog of 1 MB records start at once, and never read. */
-async function consumers({ channel, probe, scale, check }: Run): Promise<void> {
+async function consumers({ channel, probe, scale, check, checksLatency }: Run): Promise<void> {
   const [count, records] = [Math.ceil(5_000 * scale), 30];
   await fill(channel, 'backlog', records);
   const p99Over = (ms: number): Promise<number> => sleep(ms).then(() => probe.takeP99());
@@ -102,7 +105,7 @@ async function consumers({ channel, probe, scale, check }: Run): Promise<void> {
   check(crowd.served > 0, `of ${count} consumers, ${crowd.connected} are connected and ${crowd.served} got records`);
   const ratio = loadedMs / quietMs;
   check(
-    ratio <= 3,
+    ratio <= 3 || !checksLatency,
     `p99 beside them is ${loadedMs.toFixed(1)} ms, ${ratio.toFixed(2)} times the quiet ${quietMs.toFixed(1)} ms`,
   );
   check(
@@ -132,7 +135,7 @@ async function producers({ channel, scale, check }: Run): Promise<void> {
   const endMs = performance.now() + PRODUCE_MS;
   await times(count, count, async (client) => {
     const keys = [0, 1, 2, 3].map((entry) => `${client}-${entry}`.padStart(placeholder.length));
-    while (performance.now() < endMs) {
+    while (performance.now() < endMs + (acknowledged.length === 0 ? FIRST_ACKNOWLEDGEMENT_MS : 0)) {
       const response = await crowd.call(client, 'LogService/Produce', keys.flatMap(entryOf));
       if (response !== undefined) {
         const { results } = v1.ProduceResponse.decode(response);
@@ -168,6 +171,7 @@ async function queue({ channel, scale, check }: Run): Promise<void> {
   await crowd.connect(stalled);
   for (let client = 0; client < stalled; client++)
     crowd.stall(client, 'ShareService/ShareConsume', [[v1.ShareConsumeRequest.encode(start).finish()]], false);
+  await isMetInTime(() => crowd.served > 0);
   await sleep(STALL_MS);
   check(crowd.served > 0, `of ${stalled} workers that do not read, ${crowd.served} got jobs`);
   crowd.close();
@@ -197,10 +201,7 @@ async function queue({ channel, scale, check }: Run): Promise<void> {
     stream.write(start);
   };
   for (let worker = 0; worker < 8; worker++) work();
-  for (let before = -1; done.size > before && done.size < jobs; ) {
-    before = done.size;
-    await isMetInTime(() => done.size === jobs || failure !== undefined, 60_000);
-  }
+  await isMetInTime(() => done.size === jobs || failure !== undefined, { progress: () => done.size });
   finished.abort();
   if (failure !== undefined) throw failure;
   check(done.size === jobs, `the other workers finished ${done.size} of ${jobs} jobs`);

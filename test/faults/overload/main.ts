@@ -3,8 +3,7 @@
  * No process may be killed, nothing acknowledged may be lost, a well-behaved client must see no error, and the memory
  * must return afterwards.
  *
- * Requires Linux, permission to create cgroups below its own, 12,000 file descriptors and 12 GB of disk. The latency
- * check needs an otherwise idle machine.
+ * Requires Linux, permission to create cgroups below its own, 12,000 file descriptors and 12 GB of disk.
  */
 import { parseArgs } from 'node:util';
 import { createConnector } from '@barnabas/rpc';
@@ -22,6 +21,7 @@ const HELP = `npm run suite -- overload [options]
 
   --loads a,b,c         only these (default all: ${NAMES.join(', ')})
   --scale X             multiplies the numbers of clients and jobs (default 1)
+  --check               benchmark: also fail if stalled consumers triple the p99 latency; needs an idle machine
   --direct              connect the clients to the broker instead of the gateway
   --data-dir DIR        keep data and logs here (default: a temporary directory, removed after a successful run)
 `;
@@ -52,10 +52,9 @@ async function runLoad(name: LoadName, run: Run, idle: ReadonlyMap<LimitedNode, 
   for (const [node, idleBytes] of idle) {
     let bytes = 0;
     const allowedBytes = idleBytes + node.limitBytes * RETAINED_SHARE_OF_LIMIT;
-    const hasReturned = await isMetInTime(
-      async () => (bytes = await metricOf(node, LIVE_BYTES)) <= allowedBytes,
-      RETURN_MS,
-    );
+    const hasReturned = await isMetInTime(async () => (bytes = await metricOf(node, LIVE_BYTES)) <= allowedBytes, {
+      timeoutMs: RETURN_MS,
+    });
     const sizes = `${inMiB(bytes)} (${inMiB(idleBytes)} at the start), ${inMiB(node.cgroup.residentBytes)} resident`;
     run.check(hasReturned, `afterwards the ${node.role}'s heap and buffers take ${sizes}`);
   }
@@ -66,6 +65,7 @@ async function main(): Promise<number> {
     options: {
       loads: { type: 'string', default: NAMES.join(',') },
       scale: { type: 'string', default: '1' },
+      check: { type: 'boolean', default: false },
       direct: { type: 'boolean', default: false },
       'data-dir': { type: 'string' },
       help: { type: 'boolean', default: false },
@@ -93,7 +93,12 @@ async function main(): Promise<number> {
       for (const node of cluster.nodes) idle.set(node, await metricOf(node, LIVE_BYTES));
       const http = await httpUrlOf(cluster.nodes.at(-1) as LimitedNode);
       const probe = new Probe(channel.address);
-      for (const name of loads) await runLoad(name, { channel, http, probe, scale: Number(values.scale), check }, idle);
+      for (const name of loads)
+        await runLoad(
+          name,
+          { channel, http, probe, scale: Number(values.scale), check, checksLatency: values.check },
+          idle,
+        );
       await probe.stop();
     } finally {
       await cluster.stop();
