@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import itertools
+import sqlite3
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import Any
 
@@ -118,6 +119,96 @@ def test_a_failure_that_the_function_of_the_loop_catches_is_not_committed() -> N
     assert not consumer.recipient.is_processing()
 
 
+def drain(items: Any, handle: Handler) -> None:
+    for item in items:
+        handle(item)
+
+
+def caught_by_a_caller(consumer: Any) -> None:
+    def safely(items: Any) -> None:
+        try:
+            drain(items, fail)
+        except OSError as error:
+            ignore(error)
+
+    safely(itertools.islice(consumer, 2))
+
+
+def caught_before_closing(consumer: Any) -> None:
+    with contextlib.closing(wrapped(consumer)) as items:
+        try:
+            drain(items, fail)
+        except OSError as error:
+            ignore(error)
+
+
+def caught_before_del(consumer: Any) -> None:
+    items = wrapped(consumer)
+    next(items)
+    with contextlib.suppress(OSError):
+        drain(items, fail)
+    del items
+
+
+def raised_by_a_built_in_function(consumer: Any) -> None:
+    with contextlib.closing(sqlite3.connect(":memory:")) as database, contextlib.suppress(sqlite3.IntegrityError):
+        database.execute("CREATE TABLE t (n CHECK (n > 0))")
+        database.executemany("INSERT INTO t VALUES (?)", ((item,) for item in consumer))
+
+
+def raised_in_map(consumer: Any) -> None:
+    with contextlib.suppress(OSError):
+        list(map(fail, wrapped(consumer)))
+
+
+def closed_by_a_generator(consumer: Any) -> None:
+    def pulled() -> Generator[Any, None, None]:
+        with contextlib.closing(iter(consumer)) as items:
+            while True:
+                yield next(items)
+
+    with contextlib.suppress(OSError):
+        for item in pulled():
+            fail(item)
+
+
+@pytest.mark.parametrize(
+    "take",
+    [
+        caught_by_a_caller,
+        caught_before_closing,
+        caught_before_del,
+        raised_by_a_built_in_function,
+        raised_in_map,
+        closed_by_a_generator,
+    ],
+)
+def test_a_commit_after_a_caught_failure_omits_the_record(take: Any) -> None:
+    consumer = Consumer()
+    take(consumer)
+    assert not consumer.recipient.is_processing()
+    assert consumer.recipient.should_warn()
+
+
+def test_a_commit_within_the_try_block_covers_the_record() -> None:
+    consumer = Consumer()
+    with contextlib.suppress(OSError):
+        ",".join(itertools.islice(wrapped(consumer), 2))
+        assert consumer.recipient.is_processing()
+
+
+def test_catching_the_end_of_the_records_hides_no_failure() -> None:
+    def take(items: Any) -> Any:
+        try:
+            return next(items)
+        except StopIteration:
+            return None
+
+    consumer = Consumer()
+    take(wrapped(consumer))
+    assert consumer.recipient.is_processing()
+
+
 async def async_wrapped(items: Any) -> AsyncGenerator[Any, None]:
     async for item in items:
         yield item
@@ -177,9 +268,12 @@ def test_an_asynchronous_commit_covers_the_last_record_unless_it_failed(take: An
         consumer = Consumer()
         try:
             await take(consumer, handle)
-        except OSError:
             await finish_abandoned_generators()
             return consumer.recipient.is_processing()
+        except OSError:
+            # As with poll(), a record that anext has returned counts as processed once its exception is caught.
+            if take in (anext_alone, anext_with_a_timeout):
+                return consumer.recipient.is_processing()
         await finish_abandoned_generators()
         return consumer.recipient.is_processing()
 

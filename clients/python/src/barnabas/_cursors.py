@@ -6,13 +6,15 @@ an asynchronous one is finalized later. Each `for` statement therefore gets a cu
 Python does not tell an iterator why it was dropped, so the cursor looks at the instruction that drops it. The exit is
 clean at a `break` or `return`, and at an instruction that was waiting for the cursor's item and has now completed. Any
 other instruction counts as a failure, which repeats a record and never loses one.
+
+Some exits look the same with and without an exception. After one of those, only a commit within the same `try` block
+covers the record, because code after the block may follow a caught exception.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import dis
 import inspect
 import sys
 import threading
@@ -21,22 +23,10 @@ from collections.abc import AsyncGenerator, Callable, Generator
 from types import CodeType, FrameType
 from typing import Any, TypeVar
 
+from . import _frames as frames
+
 T = TypeVar("T")
 
-Instruction = tuple[CodeType, int]
-
-
-def _opcodes(*names: str) -> set[int]:
-    return {dis.opmap[name] for name in names if name in dis.opmap}
-
-
-# `break`, `return` and `del` discard an iterator with one of these instructions, which cannot raise an exception.
-_DISCARDS = _opcodes("POP_TOP", "POP_ITER", "DELETE_FAST", "DELETE_NAME")
-_YIELDS = _opcodes("YIELD_VALUE", "YIELD_FROM", "RESUME", "CLEANUP_THROW")
-_DELEGATES = _opcodes("SEND", "YIELD_FROM")
-# These complete the preceding instruction.
-_SUFFIXES = _opcodes("CACHE", "END_SEND")
-_GENERATORS = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
 _CLOSERS = (contextlib.closing.__exit__.__code__, contextlib.aclosing.__aexit__.__code__)
 
 
@@ -61,7 +51,7 @@ class Recipient:
     def note_polled(self) -> None:
         self.reference = lambda: True
 
-    def note_clean_exit(self, task: asyncio.Task[Any] | None) -> None:
+    def note_clean_exit(self, task: asyncio.Task[Any] | None, block: frames.TryBlock | None = None) -> None:
         """The code after the task's loop may commit the records, unless it handles an exception. A timer may not."""
         thread = threading.get_ident()
         # The event loop closes an abandoned asynchronous generator later, however its loop has ended.
@@ -69,6 +59,8 @@ class Recipient:
 
         def may_commit() -> bool:
             if threading.get_ident() != thread or sys.exc_info()[0] is not None:
+                return False
+            if block is not None and not block.is_running(sys._getframe()):
                 return False
             if task is None or task is _current_task():
                 return True
@@ -84,74 +76,84 @@ def _current_task() -> asyncio.Task[Any] | None:
         return None
 
 
-def _instruction(frame: FrameType) -> Instruction:
-    code, offset = frame.f_code.co_code, frame.f_lasti
-    while offset > 0 and code[offset] in _SUFFIXES:
-        offset -= 2
-    return frame.f_code, offset
-
-
-def _is_closing(frame: FrameType) -> bool:
-    """Whether this is a generator that is being closed, rather than one that has failed."""
-    if not frame.f_code.co_flags & _GENERATORS:
-        return False
-    code, offset = frame.f_code.co_code, frame.f_lasti
-    # Python 3.10 suspends `yield from` one instruction early.
-    is_suspended = code[offset] in _YIELDS or not _opcodes("YIELD_FROM").isdisjoint(code[offset + 2 : offset + 3])
-    return is_suspended or sys.exc_info()[0] is GeneratorExit
-
-
-def _is_delegation(code: CodeType, offset: int) -> bool:
-    return code.co_code[offset] in _DELEGATES
-
-
-def _may_hide_failure(code: CodeType, offset: int) -> bool:
-    """Whether this is a loop in a function that could catch the body's exception, and then return as usual."""
-    opcodes, index = code.co_code[::2], offset // 2
-    is_loop = opcodes[index] == dis.opmap["FOR_ITER"] or opcodes[max(0, index - 2)] == dis.opmap["GET_ANEXT"]
-    return is_loop and not code.co_flags & _GENERATORS and dis.opmap["POP_EXCEPT"] in opcodes
+def _exception_of_closer(frame: FrameType) -> object:
+    return frame.f_locals["exc_info"][0] if frame.f_code in _CLOSERS else None
 
 
 class _CursorBase:
     def __init__(self, recipient: Recipient) -> None:
         self._recipient = recipient
         self._reference = weakref.ref(self)
-        self._requested_at: Instruction | None = None
-        self._waiting: set[Instruction] = set()
-        """The instruction that has requested the last item, and those of its callers."""
+        self._requested_at: frames.Instruction | None = None
+        self._taken_at: frames.Instruction | None = None
+        """The instruction that has received the last item through any generators."""
+        self._waiting: set[frames.Instruction] = set()
+        """The instruction that has requested the last item, and its callers up to one that may catch a failure."""
+        self._block: frames.TryBlock | None = None
+        """The innermost block that may catch a failure."""
+        self._outside_block: set[CodeType] = set()
+        """The function that has the block, and its callers."""
         self._task: asyncio.Task[Any] | None = None
 
     def __del__(self) -> None:
+        self._note_end(sys._getframe().f_back, is_close=False)
+
+    def _note_end(self, frame: FrameType | None, *, is_close: bool) -> None:
         if self._recipient.reference is not self._reference:
             return
-        frame, is_async_generator = sys._getframe().f_back, False
-        while frame is not None and _is_closing(frame):
+        is_async_generator = False
+        while frame is not None and (frames.is_closing(frame) or _exception_of_closer(frame) is GeneratorExit):
             is_async_generator |= bool(frame.f_code.co_flags & inspect.CO_ASYNC_GENERATOR)
-            frame = frame.f_back
+            frame, is_close = frame.f_back, False
+        if frame is not None and frame.f_code in _CLOSERS:
+            if _exception_of_closer(frame) is not None:
+                return
+            frame, is_close = frame.f_back, True
         if frame is None:
             return
-        if frame.f_code in _CLOSERS:
-            is_clean = frame.f_locals["exc_info"][0] is None
+        instruction, opcode = frames.instruction_of(frame), frame.f_code.co_code[frame.f_lasti]
+        if is_async_generator and self._task is not _current_task():
+            is_certain = False
+        elif is_close or opcode in frames.DELETIONS:
+            is_certain = frame.f_code not in self._outside_block
+        elif opcode in frames.DISCARDS or instruction == self._requested_at:
+            is_certain = True
+        elif instruction in self._waiting:
+            is_certain = instruction != self._taken_at or not frames.may_process_items(*instruction)
         else:
-            is_clean = frame.f_code.co_code[frame.f_lasti] in _DISCARDS or _instruction(frame) in self._waiting
-        if is_clean or (is_async_generator and self._task is not _current_task()):
-            self._recipient.note_clean_exit(self._task)
+            return
+        self._recipient.note_clean_exit(self._task, None if is_certain else self._block)
 
     def _note_delivery(self, frame: FrameType | None) -> None:
         self._recipient.reference = self._reference
-        if frame is None or self._requested_at == (requested_at := _instruction(frame)):
+        if frame is None:
             return
-        self._requested_at, self._waiting, self._task = requested_at, set(), _current_task()
-        while frame is not None:
-            self._waiting.add(instruction := _instruction(frame))
-            frame = None if _may_hide_failure(*instruction) else frame.f_back
+        taker = frame
+        while taker.f_code.co_flags & frames.GENERATORS and taker.f_back is not None:
+            taker = taker.f_back
+        if self._taken_at == (taken_at := frames.instruction_of(taker)):
+            return
+        self._requested_at, self._taken_at, self._task = frames.instruction_of(frame), taken_at, _current_task()
+        self._waiting, self._block, self._outside_block = set(), None, set()
+        is_hidden = False
+        for caller in frames.callers(frame):
+            if not is_hidden:
+                self._waiting.add(instruction := frames.instruction_of(caller))
+                self._block = frames.try_block_of(caller)
+                is_hidden = self._block is not None or frames.may_hide_failure(*instruction)
+            elif self._block is None:
+                self._block = frames.try_block_of(caller)
+            if self._block is not None:
+                self._outside_block.add(caller.f_code)
 
-    def _note_close(self) -> None:
+    def _note_close(self, frame: FrameType | None) -> None:
         """Closing does not change the outcome of a loop that has already ended."""
         if sys.exc_info()[0] not in (None, GeneratorExit):
             self._recipient.reference = None
-        elif self._recipient.reference is self._reference:
-            self._recipient.note_clean_exit(self._task)
+            return
+        self._note_end(frame, is_close=True)
+        if self._recipient.reference is self._reference:
+            self._recipient.reference = lambda: None
 
 
 class Cursor(_CursorBase, Generator[T, None, None]):
@@ -176,8 +178,8 @@ class Cursor(_CursorBase, Generator[T, None, None]):
 
     def close(self) -> None:
         # `yield from` closes its iterator after an exception too, and then drops it.
-        if self._requested_at is None or not _is_delegation(*self._requested_at):
-            self._note_close()
+        if (at := self._requested_at) is None or at[0].co_code[at[1]] not in frames.DELEGATIONS:
+            self._note_close(sys._getframe().f_back)
         self._items.close()
 
 
@@ -202,5 +204,5 @@ class AsyncCursor(_CursorBase, AsyncGenerator[T, None]):
         return await self._items.athrow(*exception)
 
     async def aclose(self) -> None:
-        self._note_close()
+        self._note_close(sys._getframe().f_back)
         await self._items.aclose()
