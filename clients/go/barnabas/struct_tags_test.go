@@ -68,6 +68,36 @@ func TestTaggedFieldsComeBackEqual(t *testing.T) {
 	equal(t, must(viaAvro(struct{ Left }{Left{1}})).ID, 1)
 }
 
+// nullTime has its own marshaler, which writes a valid time just as the embedded one does.
+type nullTime struct {
+	time.Time
+	Valid bool
+}
+
+func (n nullTime) MarshalJSON() ([]byte, error) {
+	if !n.Valid {
+		return []byte("null"), nil
+	}
+	return n.Time.MarshalJSON()
+}
+
+// day restores the field that the promoted marshaler omits.
+type day struct {
+	time.Time
+	IsSet bool
+}
+
+func (d *day) UnmarshalJSON(payload []byte) error {
+	d.IsSet = true
+	return d.Time.UnmarshalJSON(payload)
+}
+
+func TestAStructMayUseTheMarshalerOfAnEmbeddedField(t *testing.T) {
+	at := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
+	equal(t, string(must(must(jsoncodec.New[nullTime]()).Encode(nullTime{at, true}))), `"2026-01-02T00:00:00Z"`)
+	equal(t, must(viaJSON(day{at, true})), day{at, true})
+}
+
 func TestAStructMayOmitFields(t *testing.T) {
 	type value struct {
 		Left

@@ -304,6 +304,12 @@ def test_a_time_format_that_loses_the_value_is_rejected(time: Any) -> None:
         JsonCodec(type(value)).encode(value)
 
 
+@pytest.mark.parametrize("write", [datetime.timestamp, lambda one: f"{one.isoformat()}Z"])
+def test_a_serializer_may_give_a_time_its_zone(write: Any) -> None:
+    value = model(at=(Annotated[datetime, PlainSerializer(lambda one: write(one))], ..., datetime(2026, 1, 1)))
+    assert json.loads(JsonCodec(type(value)).encode(value)) == {"at": write(value.at)}
+
+
 def test_a_reader_needs_no_json_schema() -> None:
     class Login(BaseModel):
         name: str

@@ -146,12 +146,7 @@ func checkPromotedMarshaler(value reflect.Value) error {
 			if member.Index[0] == index || err != nil || field.IsZero() {
 				continue
 			}
-			// The struct may have its own marshaler after all.
-			whole := reflect.New(value.Type())
-			whole.Elem().Set(value)
-			own, ownErr := json.Marshal(whole.Interface())
-			embedded, embeddedErr := json.Marshal(whole.Elem().Field(index).Addr().Interface())
-			if ownErr == nil && embeddedErr == nil && bytes.Equal(own, embedded) {
+			if keepsOnly(value, index) {
 				return fmt.Errorf("field %s is set, but %v has the marshaler of its embedded %s, which omits it. Give the embedded field a name",
 					member.name, value.Type(), value.Type().Field(index).Name)
 			}
@@ -159,6 +154,29 @@ func checkPromotedMarshaler(value reflect.Value) error {
 		}
 	}
 	return nil
+}
+
+// keepsOnly reports whether a struct's JSON is that of its embedded field, does not depend on the other fields, and does
+// not restore them. Otherwise the struct has methods of its own.
+func keepsOnly(value reflect.Value, index int) bool {
+	whole, bare, received := reflect.New(value.Type()), reflect.New(value.Type()), reflect.New(value.Type())
+	whole.Elem().Set(value)
+	own, err := json.Marshal(whole.Interface())
+	if err != nil {
+		return false
+	}
+	bare.Elem().Field(index).Set(value.Field(index))
+	for _, part := range []reflect.Value{bare.Elem().Field(index).Addr(), bare} {
+		if payload, err := json.Marshal(part.Interface()); err != nil || !bytes.Equal(payload, own) {
+			return false
+		}
+	}
+	// An unmarshaler that is promoted through a nil pointer or interface would panic.
+	if kind := value.Field(index).Kind(); kind == reflect.Pointer || kind == reflect.Interface || json.Unmarshal(own, received.Interface()) != nil {
+		return true
+	}
+	received.Elem().Field(index).Set(value.Field(index))
+	return !reflect.DeepEqual(received.Interface(), whole.Interface())
 }
 
 // withFractions appends ".0" to the whole numbers at these paths, so that readers know that they are floats.

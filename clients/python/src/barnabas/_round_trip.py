@@ -32,11 +32,12 @@ class RoundTrip:
             isinstance(node.get("function"), dict) and "function" in node["function"] for node in nodes
         ) or any(node.get(key) for node in nodes for key in ("post_init", "custom_init", *_TEXT_RULES))
         self._may_normalize = self._has_validators and not any(map(_has_serializer, adapter.of_type("model")))
+        self._has_functions = self._has_validators or any(map(_has_serializer, nodes))
         self._converts = (
-            self._has_validators
+            self._has_functions
             or adapter.rewrites_input
             or adapter.validator is not adapter.pydantic
-            or any(_has_serializer(node) or any(key in node for key in _TIME_FORMATS) for node in nodes)
+            or any(key in node for node in nodes for key in _TIME_FORMATS)
         )
         self._fragile = {
             id(one) for layout in adapter.layouts.values() for one in layout.fields if _is_fragile(layout, one)
@@ -122,7 +123,7 @@ class RoundTrip:
             raise ValueError(f"{path} would be read as other bytes")
         elif isinstance(sent, enum.Enum) and isinstance(received, enum.Enum) and type(sent) is not type(received):
             raise _other_class(sent, received, path)
-        elif _is_naive(sent) and isinstance(received, datetime) and received.tzinfo and not self._has_validators:
+        elif _is_naive(sent) and isinstance(received, datetime) and received.tzinfo and not self._has_functions:
             raise ValueError(f"{path} has no time zone, but would be read with one. Use an aware datetime")
 
     def _may_be_read_as(self, sent: Any, received: Any) -> bool:
@@ -204,6 +205,9 @@ def _scalars(tree: Any) -> dict[tuple[str, ...], Counter[Any]]:
         elif isinstance(node, list):
             for one in node:
                 add(one, path)
+        elif isinstance(node, str):
+            # A serializer for naive UTC times appends "Z", also to the aware time that its output is read as.
+            found[path][node.replace("+00:00Z", "Z")] += 1
         else:
             found[path][node if node == node else "NaN"] += 1
 
