@@ -93,6 +93,22 @@ export const suites = {
     ],
     'bench:clients': ['throughput of the Go and Python libraries', program('conformance/throughput')],
     'bench:test-server': ['the start and reset of a test server', program('bench/test-server')],
+    'bench:restarts': [
+      'pauses during a rolling restart of all nodes, limited to 2 s',
+      [...program('faults/chaos/restarts'), '--pause-ms', '2000'],
+    ],
+    'bench:rolling': [
+      "pauses during a rolling restart of a group's members, limited to 200 ms",
+      [...program('faults/groups/rolling-restart'), '--check'],
+    ],
+    'bench:quorum': [
+      'time until a new controller leads, limited to two election timeouts',
+      [...program('faults/quorum/main'), '--check'],
+    ],
+    'bench:overload': [
+      'latency beside 5,000 stalled consumers, limited to three times the usual',
+      [...program('faults/overload/main'), '--check', '--loads', 'consumers'],
+    ],
     failover: ['time until writes resume after a broker is lost', program('faults/chaos/failover')],
     disks: ['sync rate of file systems', program('bench/disks')],
     'queues:waiting': ['coordinator load time with many delayed records', program('faults/queues/delayed-records')],

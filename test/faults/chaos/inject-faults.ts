@@ -2,9 +2,12 @@
  * Executes a fault plan. Each fault starts at its scheduled time and is reverted after its duration. Faults that must
  * occur alone wait until the workload has recovered from the previous one. Logs and counts the faults.
  *
+ * A run that falls behind its plan still injects every planned kind of fault once, however slow the machine is.
+ *
  * Independent of the specific faults and workload.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isMetInTime } from '../../support/until.js';
 import type { PlannedFault } from './plan.js';
 import type { RunningFault } from './faults.js';
 
@@ -32,14 +35,18 @@ const POLL_MS = 50;
 export async function injectFaults<Kind extends string>(faultRun: FaultRun<Kind>): Promise<ReadonlyMap<Kind, number>> {
   const { plan, startedMs, totalMs } = faultRun;
   const counts = new Map<Kind, number>();
+  const begun = new Set<Kind>();
   const running = new Set<Promise<void>>();
   const activeFaults = new Set<Promise<void>>();
   for (const fault of plan) {
+    const isLate = (): boolean => performance.now() - startedMs > totalMs && begun.has(fault.kind);
+    if (isLate()) continue;
     await sleepUntil(startedMs + fault.atMs);
     // On a slow machine, faults would arrive faster than the cluster recovers, and nothing would be written.
     // Non-overlapping faults therefore wait for recovery.
     if (!fault.overlaps) await waitForRecovery(faultRun, activeFaults);
-    if (performance.now() - startedMs > totalMs) break;
+    if (isLate()) continue;
+    begun.add(fault.kind);
     const one = runFault(fault, faultRun, counts).catch((error: unknown) =>
       faultRun.onProblem(`${fault.kind} could not be brought about: ${String(error)}`),
     );
@@ -59,9 +66,11 @@ async function waitForRecovery<Kind extends string>(
   faultRun: FaultRun<Kind>,
   activeFaults: ReadonlySet<unknown>,
 ): Promise<void> {
-  const deadlineMs = performance.now() + faultRun.recoveryTimeoutMs;
   const hasResumed = faultRun.watch();
-  while ((activeFaults.size > 0 || !hasResumed()) && performance.now() < deadlineMs) await sleep(POLL_MS);
+  await isMetInTime(() => activeFaults.size === 0 && hasResumed(), {
+    timeoutMs: faultRun.recoveryTimeoutMs,
+    intervalMs: POLL_MS,
+  });
 }
 
 async function runFault<Kind extends string>(

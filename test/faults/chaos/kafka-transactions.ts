@@ -25,6 +25,7 @@ import {
 } from '../../support/suite-helpers.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
+import { waitFor, waitForEnd } from '../../support/until.js';
 import { injectFaults, clock } from './inject-faults.js';
 import { KAFKA_CLIENTS, producersOf } from './kafka-producers.js';
 import { KafkaTransactionalWriter } from './kafka-transactional-writer.js';
@@ -61,8 +62,6 @@ const SETTINGS = {
   'transaction.state.log.min.isr': 1,
   'offsets.topic.num.partitions': 3,
 };
-/** How long the cluster may take to recover, and producers and readers to finish. */
-const TIMEOUT_MS = 180_000;
 const RECOVERY_TIMEOUT_MS = 60_000;
 const OFFSET_POLL_MS = 500;
 const MAX_SHOWN_ANOMALIES = 20;
@@ -134,13 +133,13 @@ async function main(): Promise<number> {
       return () => writers.every(({ counts }, index) => counts.committed > (before[index] ?? 0));
     };
     const offsets = new OffsetChecker(client, writers, recorder);
+    let isLogRead = false;
     try {
       const configs = { 'min.insync.replicas': '2' };
       await createTopics(client, [{ name: TRANSACTIONS_TOPIC, partitions: PARTITIONS, replicationFactor: 3, configs }]);
       load.begin();
-      await eventually(
-        () => writers.every(({ committedOffset }) => committedOffset >= 0),
-        'all producers commit an offset',
+      await waitFor('all producers to commit an offset', () =>
+        writers.every(({ committedOffset }) => committedOffset >= 0),
       );
       const failedAtStart = failures(writers);
       offsets.start();
@@ -163,13 +162,14 @@ async function main(): Promise<number> {
       console.log(`faults: ${formatCounts(faults)}`);
       for (const node of cluster.nodes) node.process?.signal('SIGCONT');
       await cluster.startAll();
-      await eventually(watchCommits(), 'all producers commit again');
+      await waitFor('all producers to commit again', watchCommits());
       if (kinds.every((kind) => kind === 'move-leaders') && failures(writers) > failedAtStart) {
         recorder.problem('a producer failed although all leader changes were planned');
       }
-      await waitForFinish(load.stopWriting(), 'all producers end their transactions');
-      await waitForFinish(load.readToEnd(), 'the readers reach the end');
-      await waitForFinish(offsets.finish(), 'the groups have their last committed offsets');
+      await waitForEnd('all producers to end their transactions', load.stopWriting());
+      await waitForEnd('the readers to reach the end', load.readToEnd(), { progress: () => recorder.polled });
+      await offsets.finish();
+      isLogRead = true;
     } catch (error) {
       recorder.problem(String(error));
     } finally {
@@ -179,7 +179,8 @@ async function main(): Promise<number> {
       await cluster.close();
     }
     for (const exit of exits) recorder.problem(exit);
-    return report(load, writers, dataDir);
+    // Without the whole log, the checker would report the unread records as lost.
+    return report(load, isLogRead ? load.checkResults().anomalies : [], writers, dataDir);
   });
 }
 
@@ -205,9 +206,8 @@ class OffsetChecker {
 
   /** Resolves once each group has the offset of its writer's last committed transaction. */
   async finish(): Promise<void> {
-    await eventually(
-      () => this.writers.every(({ name, committedOffset }) => (this.#latest.get(name) ?? -1) >= committedOffset),
-      'the groups have their last committed offsets',
+    await waitFor('the groups to have their last committed offsets', () =>
+      this.writers.every(({ name, committedOffset }) => (this.#latest.get(name) ?? -1) >= committedOffset),
     );
     this.stop();
     await this.#polling;
@@ -238,22 +238,13 @@ class OffsetChecker {
   }
 }
 
-async function eventually(holds: () => boolean, condition: string): Promise<void> {
-  for (const deadlineMs = performance.now() + TIMEOUT_MS; !holds(); await sleep(50)) {
-    if (performance.now() > deadlineMs)
-      throw new Error(`Timed out after ${TIMEOUT_MS / 1000} s waiting until ${condition}`);
-  }
-}
-
-async function waitForFinish(work: Promise<void>, condition: string): Promise<void> {
-  let isDone = false;
-  const watched = work.finally(() => (isDone = true));
-  await Promise.all([watched, eventually(() => isDone, condition)]);
-}
-
-function report(load: TransactionsLoad, writers: readonly KafkaTransactionalWriter[], dataDir: string): number {
+function report(
+  load: TransactionsLoad,
+  anomalies: readonly { readonly kind: string; readonly detail: string }[],
+  writers: readonly KafkaTransactionalWriter[],
+  dataDir: string,
+): number {
   const { history, problems, sent, totalAcknowledged } = load.recorder;
-  const { anomalies } = load.checkResults();
   for (const { name, counts, errors } of writers) {
     console.log(
       `${name}: ${counts.committed} committed, ${counts.aborted} aborted, ${counts.producers} producers, errors: ${formatCounts(errors)}`,

@@ -1,5 +1,6 @@
 /** Records the workload's operations, as a history for the checker and as statistics for the report. */
 import { toBarnabasError } from '@barnabas/protocol';
+import { waitForEnd } from '../../support/until.js';
 import type { CommitRequest, Assign, Begin, Operation, Poll, Send } from './history.js';
 
 export class Recorder {
@@ -90,6 +91,12 @@ export class Recorder {
   problem(text: string): void {
     this.problems.push(text);
     console.log(`  PROBLEM ${text}`);
+  }
+
+  /** Waits for as long as records are acknowledged or read. Records a problem if the work stalls or fails. */
+  async waitForEnd(what: string, work: Promise<unknown>): Promise<void> {
+    const progress = (): number => this.totalAcknowledged + this.polled;
+    await waitForEnd(what, work, { progress }).catch((error: unknown) => this.problem(String(error)));
   }
 
   /** The longest time without an acknowledgement in any partition since the last call, including an ongoing gap. */

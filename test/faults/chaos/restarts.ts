@@ -1,8 +1,10 @@
 /**
  * `npm run restarts`: performs a rolling restart of all nodes, in the order given in docs/operations.md, while clients
- * write through the gateways. Exits with status 1 if a request failed, an acknowledged record was lost, or a partition
- * accepted no writes for longer than --pause-ms.
+ * write through the gateways, and prints the longest pauses. Exits with status 1 if a request failed, an acknowledged record
+ * was lost, or a partition accepted no writes while a node was down. Sessions never expire, and proxies hide the closed
+ * ports from the controller, so only a controlled shutdown can move a broker's leaderships.
  *
+ *   --pause-ms N      benchmark: use direct connections and the default timeouts, and fail after a longer pause
  *   --rate N          records per second (default 2000)
  *   --catch-up-mb N   first, a broker loses its disk and re-replicates this many MB
  */
@@ -16,6 +18,8 @@ import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import type { Admin } from '@barnabas/client';
 import { endWith } from '../../support/suite-helpers.js';
+import { waitFor } from '../../support/until.js';
+import { NO_BROKER_TIMEOUTS } from '../../support/short-timeouts.js';
 import { check } from './checker.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import type { ClusterNode } from '../../support/process-cluster.js';
@@ -28,15 +32,17 @@ const TOPIC = 'restarts';
 const BULK = 'bulk';
 const BULK_VALUE = 100_000;
 const WRITERS = 4;
-/** Time for clients to reach a steady state, and for responses to arrive after the last restart. */
+/** Time for clients to reach a steady state. */
 const SETTLE_MS = 3_000;
 const POLL_MS = 100;
+/** Long enough for a controlled shutdown on a busy machine. */
+const GRACE_MS = 120_000;
 
 interface Options {
   readonly rate: number;
   readonly partitions: number;
   readonly catchUpMb: number;
-  readonly pauseMs: number;
+  readonly pauseMs: number | undefined;
 }
 
 class Restarts {
@@ -58,7 +64,7 @@ class Restarts {
       return new DirectWriter({ name, recorder, bootstrap, topic: TOPIC, recordsPerSecond, route: 'bootstrap' }, true);
     });
     const writing = Promise.all(writers.map((writer) => writer.run()));
-    await sleep(SETTLE_MS);
+    await Promise.all([sleep(SETTLE_MS), this.#waitForWrites('at the start')]);
     recorder.takeLongestPauseMs();
     await this.#watch('nothing happens', () => sleep(SETTLE_MS));
     this.#worstMs = 0;
@@ -76,11 +82,11 @@ class Restarts {
     for (const controller of controllers) await this.#watch(controller.name, () => this.#restartController(controller));
     for (const gateway of cluster.of('gateway')) {
       await this.#watch(gateway.name, async () => {
-        await cluster.stop(gateway);
+        await this.#stop(gateway);
         await cluster.startNode(gateway);
       });
     }
-    await sleep(SETTLE_MS);
+    await this.#watch('afterwards', () => this.#waitForWrites('after the last restart'));
     for (const writer of writers) writer.stop();
     await writing;
   }
@@ -98,9 +104,25 @@ class Restarts {
     console.log(`${what}: ${Math.round(elapsedMs)} ms, longest pause of a partition ${Math.round(pauseMs)} ms`);
   }
 
+  async #stop(node: ClusterNode): Promise<void> {
+    await this.cluster.stop(node);
+    await this.#waitForWrites(`while ${node.name} is down`);
+  }
+
+  /** Waits until every partition has acknowledged a record that is sent from now on. */
+  async #waitForWrites(when: string): Promise<void> {
+    const { history, partitions } = this.recorder;
+    const first = history.length;
+    const written = () =>
+      new Set(
+        history.slice(first).flatMap((item) => (item.kind === 'send' && item.outcome === 'ok' ? item.partition : [])),
+      );
+    await waitFor(`writes to every partition ${when}`, () => written().size === partitions, { intervalMs: POLL_MS });
+  }
+
   async #restartBroker(broker: ClusterNode, isEmpty: boolean): Promise<void> {
     const { cluster } = this;
-    await cluster.stop(broker);
+    await this.#stop(broker);
     // Waits first: the writers run in this process, and any delay in sending would count as a pause.
     if (isEmpty) await rm(cluster.dataDirOf(broker), { recursive: true, force: true });
     await cluster.startNode(broker);
@@ -110,17 +132,21 @@ class Restarts {
   /** The leader transfers leadership first. */
   async #restartController(controller: ClusterNode): Promise<void> {
     const { cluster, admin } = this;
-    const { leaderId, voters } = await admin.describeQuorum();
-    const other = voters.find(({ id }) => id !== controller.id);
-    if (leaderId === controller.id && other !== undefined) await admin.transferQuorumLeadership(other.id);
-    await cluster.stop(controller);
+    const options = { intervalMs: POLL_MS, retryErrors: true };
+    const isStandby = async (): Promise<boolean> => {
+      const { leaderId, voters } = await admin.describeQuorum();
+      const other = voters.find(({ id }) => id !== controller.id);
+      if (leaderId === controller.id && other !== undefined) await admin.transferQuorumLeadership(other.id);
+      return leaderId !== controller.id;
+    };
+    await waitFor(`${controller.name} to be a standby`, isStandby, options);
+    await this.#stop(controller);
     await cluster.startNode(controller);
-    for (;;) {
-      const quorum = await admin.describeQuorum().catch(() => undefined);
-      const ownVoter = quorum?.voters.find(({ id }) => id === controller.id);
-      if (ownVoter !== undefined && ownVoter.lag === 0 && ownVoter.lastContactMs < SETTLE_MS) return;
-      await sleep(POLL_MS);
-    }
+    const hasCaughtUp = async (): Promise<boolean> => {
+      const voter = (await admin.describeQuorum()).voters.find(({ id }) => id === controller.id);
+      return voter !== undefined && voter.lag === 0 && voter.lastContactMs < SETTLE_MS;
+    };
+    await waitFor(`${controller.name} to catch up`, hasCaughtUp, options);
   }
 }
 
@@ -156,7 +182,7 @@ async function main(): Promise<number> {
       rate: { type: 'string', default: '2000' },
       partitions: { type: 'string', default: '12' },
       'catch-up-mb': { type: 'string', default: '0' },
-      'pause-ms': { type: 'string', default: '2000' },
+      'pause-ms': { type: 'string' },
       'data-dir': { type: 'string', default: os.tmpdir() },
     },
   });
@@ -164,16 +190,18 @@ async function main(): Promise<number> {
     rate: Number(values.rate),
     partitions: Number(values.partitions),
     catchUpMb: Number(values['catch-up-mb']),
-    pauseMs: Number(values['pause-ms']),
+    pauseMs: values['pause-ms'] === undefined ? undefined : Number(values['pause-ms']),
   };
+  const isBenchmark = options.pauseMs !== undefined;
   const dataDir = mkdtempSync(path.join(values['data-dir'], 'barnabas-restarts-'));
   const recorder = new Recorder(options.partitions);
   const cluster = await ProcessCluster.start({
     shape: { controllers: 3, brokers: 3, gateways: 2 },
     dataDir,
     logLevel: 'info',
-    isDirect: true,
-    set: { 'min.insync.replicas': 2, 'broker.http.port': 0 },
+    isDirect: isBenchmark,
+    set: { 'min.insync.replicas': 2, 'broker.http.port': 0, ...(isBenchmark ? {} : NO_BROKER_TIMEOUTS) },
+    ...(isBenchmark ? {} : { graceMs: GRACE_MS }),
     onUnexpectedExit: (node, how) => recorder.problem(`${node.name} ${how}`),
   });
   const client = new BarnabasClient({ bootstrap: cluster.bootstrap, clientId: 'operator' });
@@ -194,7 +222,10 @@ async function main(): Promise<number> {
   const wrong = anomalies.filter(({ kind }) => kind !== 'unseen');
   for (const { kind, detail } of wrong.slice(0, 20)) console.log(`  ${kind}: ${detail}`);
   const hasPassed =
-    failed === 0 && wrong.length === 0 && recorder.problems.length === 0 && restarts.worstMs <= options.pauseMs;
+    failed === 0 &&
+    wrong.length === 0 &&
+    recorder.problems.length === 0 &&
+    restarts.worstMs <= (options.pauseMs ?? Infinity);
   console.log(
     `${hasPassed ? 'GOOD' : 'BAD'}: ${recorder.totalAcknowledged} records acknowledged, ${failed} failed (${formatCounts(recorder.errors)}), ${wrong.length} anomalies, longest pause of a partition ${Math.round(restarts.worstMs)} ms`,
   );

@@ -7,10 +7,10 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
+import { isMetInTime, waitForEnd } from '../../support/until.js';
 import { check } from './checker.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import type { Shape } from '../../support/process-cluster.js';
@@ -59,13 +59,8 @@ interface CheckResult {
   readonly declared: readonly { readonly kind: string }[];
 }
 
-/** How long a healed cluster may take until every partition is written again. */
-const RECOVERY_MS = 60_000;
-/** Longer than any writer waits for an outcome. */
-const OUTCOMES_MS = 150_000;
 /** How long a fault waits for the one before it. */
 const RECOVERY_TIMEOUT_MS = 120_000;
-const DRAIN_MS = 60_000;
 const MAX_SHOWN_ANOMALIES = 20;
 /** The share of records that are written in transactions. */
 const TRANSACTIONAL = 0.3;
@@ -154,18 +149,20 @@ class Run {
         this.#waitForRecovery(transactions.recorder, TRANSACTIONS_TOPIC),
       ]);
       for (const writer of writers) writer.stop();
-      const outcomes = Promise.all([writing, transactions.stopWriting()]);
-      await this.#withTimeout(OUTCOMES_MS, outcomes, 'a writer has sends without an outcome');
+      await Promise.all([
+        this.#recorder.waitForEnd('the outcome of every send', writing),
+        transactions.recorder.waitForEnd('the outcome of every transaction', transactions.stopWriting()),
+      ]);
       const ends = await endOffsets(cluster.bootstrap, TOPIC, this.#options.partitions);
       for (const reader of readers) reader.drain(ends);
-      await this.#withTimeout(DRAIN_MS, readLoop, 'a reader has not reached the end');
+      await this.#recorder.waitForEnd('the readers to reach the end', readLoop);
       for (const reader of readers) reader.stop();
       const { bootstrap } = cluster;
       const final = readEverything({ bootstrap, recorder: this.#recorder, topic: TOPIC }, ends);
-      await this.#withTimeout(DRAIN_MS + this.#recorder.sent / 100, final, 'the log cannot be read to its end');
-      const committed = transactions.readToEnd();
-      const timeoutMs = DRAIN_MS + transactions.recorder.sent / 100;
-      await this.#withTimeout(timeoutMs, committed, 'the committed records cannot be read to the end');
+      // Without the whole log, the checker would report the unread records as lost.
+      await waitForEnd('the end of the log', final, { progress: () => this.#recorder.polled });
+      const progress = (): number => transactions.recorder.polled;
+      await waitForEnd('the end of the committed records', transactions.readToEnd(), { progress });
       transactions.stop();
       await cluster.stopAll();
     } finally {
@@ -262,26 +259,12 @@ class Run {
     const startMs = performance.now();
     const before = [...acknowledged];
     const stuck = () => before.flatMap((count, partition) => (acknowledged[partition] === count ? [partition] : []));
-    while (stuck().length > 0 && performance.now() - startMs < RECOVERY_MS) await sleep(50);
-    const left = stuck();
-    if (left.length > 0)
-      this.#recorder.problem(
-        `partitions ${left.join(', ')} of ${topic} take no writes ${RECOVERY_MS / 1000} s after everything was healed`,
-      );
+    if (!(await isMetInTime(() => stuck().length === 0, { intervalMs: 50, progress: () => stuck().length })))
+      this.#recorder.problem(`partitions ${stuck().join(', ')} of ${topic} take no writes after everything was healed`);
     else
       console.log(
         `${this.#clock()} every partition of ${topic} takes writes, ${Math.round(performance.now() - startMs)} ms after`,
       );
-  }
-
-  async #withTimeout(ms: number, work: Promise<unknown>, problem: string): Promise<void> {
-    let timer: NodeJS.Timeout | undefined;
-    const timeout = new Promise<true>((resolve) => {
-      timer = setTimeout(() => resolve(true), ms);
-    });
-    const isLate = await Promise.race([work.then(() => false), timeout]);
-    clearTimeout(timer);
-    if (isLate) this.#recorder.problem(`${problem} after ${Math.round(ms / 1000)} s`);
   }
 
   #checkResults(): number {

@@ -6,7 +6,7 @@
  *
  *   npm run suite -- connect --seconds 60 --workers 3 --parts 6 --seed 1
  *
- * Exits with status 0 if all records are present, or 1 if any is missing or duplicated.
+ * One fault is injected for every five of --seconds, however long they take. Exits with status 0 if all records are present, or 1 if any is missing or duplicated.
  */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import os from 'node:os';
@@ -14,11 +14,16 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
+import type { ConsumerRecord } from '@barnabas/client';
 import { NodeProcess } from '../../support/node-process.js';
 import { Server } from '../../support/server.js';
 import { endWith, positive } from '../../support/suite-helpers.js';
+import { readLog } from '../../support/read-log.js';
+import { waitFor } from '../../support/until.js';
+import { checkDelivery } from '../../support/delivery.js';
 
 const SESSION_MS = 2_000;
+const SECONDS_PER_FAULT = 5;
 const { values } = parseArgs({
   options: {
     seconds: { type: 'string', default: '60' },
@@ -73,6 +78,11 @@ async function call(url: string, method: string, where: string, body?: object): 
   return text;
 }
 
+/** Retries, because a worker rejects changes during a rebalance, which a busy machine can cause at any time. */
+function put(url: string, where: string, body?: object): Promise<void> {
+  return waitFor(`PUT ${where}`, () => call(url, 'PUT', where, body).then(() => true), { retryErrors: true });
+}
+
 const COUNT = { 'connector.class': 'CountSource', topic: 'numbers', parts: `${parts}` };
 
 /** Injects one fault, and returns its repair. */
@@ -119,8 +129,8 @@ async function main(): Promise<number> {
     const folder = path.join(root, 'files');
     mkdirSync(folder);
     const size = { 'tasks.max': '3' };
-    await call(url(), 'PUT', '/connectors/count/config', { ...COUNT, ...size });
-    await call(url(), 'PUT', '/connectors/files/config', {
+    await put(url(), '/connectors/count/config', { ...COUNT, ...size });
+    await put(url(), '/connectors/files/config', {
       'connector.class': 'FileSink',
       topics: 'numbers',
       folder,
@@ -128,16 +138,16 @@ async function main(): Promise<number> {
     });
 
     const random = randomOf(Number(values.seed));
-    const endMs = Date.now() + positive(values.seconds, 'seconds') * 1_000;
-    await sleep(3_000);
-    while (Date.now() < endMs) {
+    const faults = Math.ceil(positive(values.seconds, 'seconds') / SECONDS_PER_FAULT);
+    await waitForNewNumbers(client);
+    for (let fault = 0; fault < faults; fault++) {
       await injectFault(workers, random, bootstrap);
       await sleep(500 + random() * 4_000);
     }
     log('calm');
-    await call(url(), 'PUT', '/connectors/count/stop');
-    const records = await readNumbers(client);
-    return await compare(records, folder);
+    await waitForNewNumbers(client);
+    await put(url(), '/connectors/count/stop');
+    return await compare(client, folder);
   } finally {
     await Promise.all(workers.map(({ process }) => process.stop()));
     await client.close(1_000);
@@ -145,48 +155,43 @@ async function main(): Promise<number> {
   }
 }
 
-/** Returns the values by partition and offset, once no new record has arrived for a while. */
-async function readNumbers(client: BarnabasClient): Promise<ReadonlyMap<string, number>> {
+/** Waits until the source has committed a new number in every partition. */
+async function waitForNewNumbers(client: BarnabasClient): Promise<void> {
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
-  const partitions = Array.from({ length: parts }, (_, partition) => ({ topic: 'numbers', partition }));
-  await consumer.assign(partitions.map((partition) => ({ ...partition, position: 'earliest' })));
-  const found = new Map<string, number>();
-  for (let quiet = 0; quiet < 10; ) {
-    const records = await consumer.poll(500);
-    quiet = records.length === 0 ? quiet + 1 : 0;
-    for (const { partition, offset, value } of records) found.set(`${partition} ${offset}`, Number(value));
-  }
-  return found;
+  const places = Array.from({ length: parts }, (_, partition) => ({ topic: 'numbers', partition }));
+  await consumer.assign(places.map((place) => ({ ...place, position: 'latest' })));
+  const advanced = new Set<number>();
+  await waitFor('new numbers in every partition', async () => {
+    for (const { partition } of await consumer.poll(200)) advanced.add(partition);
+    return advanced.size === parts;
+  });
+  await consumer.close();
 }
 
-async function compare(records: ReadonlyMap<string, number>, folder: string): Promise<number> {
+async function compare(client: BarnabasClient, folder: string): Promise<number> {
+  const records = await readLog(client, 'numbers', 'read_committed');
   let wrong = 0;
-  const last = new Map<string, number>();
-  for (const [place, value] of records) {
-    const [partition = ''] = place.split(' ');
-    const before = last.get(partition) ?? 0;
-    if (value !== before + 1 && wrong++ < 10) log(`WRONG partition ${partition}: ${value} follows ${before}`);
-    last.set(partition, value);
+  const last = new Map<number, number>();
+  for (const { partition, value } of records) {
+    const [before, number] = [last.get(partition) ?? 0, Number(value)];
+    if (number !== before + 1 && wrong++ < 10) log(`WRONG partition ${partition}: ${number} follows ${before}`);
+    last.set(partition, number);
   }
-  const written = () => {
-    const lines = readdirSync(folder).flatMap((file) => readFileSync(path.join(folder, file), 'utf8').split('\n'));
-    return {
-      lines: lines.length,
-      places: new Map(lines.map((line) => [line.split(' ', 2).join(' '), Number(line.split(' ')[2])])),
-    };
-  };
-  const missingRecords = () => {
-    const { places } = written();
-    return [...records].filter(([place, value]) => places.get(place) !== value);
-  };
-  for (let tries = 0; tries < 60 && missingRecords().length > 0; tries++) await sleep(1_000);
-  const left = missingRecords();
-  for (const [place, value] of left.slice(0, 10))
-    log(`MISSING in files: partition and offset ${place}, value ${value}`);
-  log(
-    `${records.size} records, ${wrong} out of order; ${left.length} missing in files, ${written().lines} lines there`,
-  );
-  return wrong + left.length === 0 ? 0 : 1;
+  const lineOf = ({ partition, offset, value }: ConsumerRecord) => `${partition} ${offset} ${Number(value)}`;
+  const expected = records.map(lineOf);
+  const written = () =>
+    readdirSync(folder).flatMap((file) => readFileSync(path.join(folder, file), 'utf8').split('\n'));
+  const problems = await checkDelivery({
+    receiver: 'the sink (partition, offset and value)',
+    missing: () => {
+      const lines = new Set(written());
+      return expected.filter((line) => !lines.has(line));
+    },
+    stored: async () => (await readLog(client, 'numbers', 'read_committed')).map(lineOf),
+  });
+  for (const problem of problems) log(problem);
+  log(`${records.length} records, ${wrong} out of order; ${written().length} lines in files`);
+  return wrong + problems.length === 0 ? 0 : 1;
 }
 
 endWith(async () => {

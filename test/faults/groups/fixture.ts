@@ -5,7 +5,6 @@
 import { createWriteStream, mkdirSync } from 'node:fs';
 import type { WriteStream } from 'node:fs';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { GroupDescription } from '@barnabas/client';
 import { ProcessCluster } from '../../support/process-cluster.js';
@@ -15,6 +14,10 @@ import { Recorder } from '../chaos/recorder.js';
 import { SHORT_TIMES } from '../../support/short-timeouts.js';
 import { example, LANGUAGES } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
+import { isMetInTime } from '../../support/until.js';
+import { loadClock, watchStalls } from '../../support/load-clock.js';
+import { CONSUMER_OFFSETS_TOPIC } from '@barnabas/protocol';
+import { onCoordinatorChange } from '../chaos/coordinator-changes.js';
 import { GroupChecker } from './checker.js';
 import { MemberPool, languageOf } from './member-pool.js';
 import type { GroupEvent, Written } from './history.js';
@@ -29,7 +32,7 @@ export interface FixtureOptions {
   readonly gateways: number;
   readonly recordsPerSecond: number;
   readonly languages: readonly string[];
-  readonly set: Readonly<Record<string, string>>;
+  readonly set: Readonly<Record<string, string | number>>;
   readonly dataDir: string;
   readonly logLevel: string;
   /** Routes nodes and members through a proxy network that can be cut and slowed down. */
@@ -49,11 +52,12 @@ const WRITERS = 2;
 const SETTINGS = {
   ...SHORT_TIMES,
   'log.segment.bytes': 4 * 1024 * 1024,
+  'offsets.topic.num.partitions': 3,
 };
 const POLL_MS = 50;
+/** How long before its report an unplanned fault may have begun. */
+const UNNOTICED_MS = 5_000;
 const SETTLE_MS = 120_000;
-/** Longer than any writer waits for an outcome. */
-const OUTCOMES_MS = 150_000;
 
 /** Builds the named programs. */
 export async function buildMembers(names: readonly string[]): Promise<ReadonlyMap<string, Program>> {
@@ -85,6 +89,7 @@ export class Fixture {
   #writing: Promise<unknown> = Promise.resolve();
   #observing: Promise<void> = Promise.resolve();
   #startedMs = performance.now();
+  #endWatch: (() => void) | undefined;
   /** By language. */
   readonly #records = new Map<string, number>();
 
@@ -126,8 +131,8 @@ export class Fixture {
   static async open(options: FixtureOptions, programs: ReadonlyMap<string, Program>): Promise<Fixture> {
     const { controllers, brokers, gateways, dataDir, partitions } = options;
     mkdirSync(path.join(dataDir, 'logs'), { recursive: true });
-    const recorder = new Recorder(partitions, ({ partition, values }, atMs) =>
-      fixture.observe({ kind: 'acknowledged', atMs, partition, values }),
+    const recorder = new Recorder(partitions, ({ partition, values }) =>
+      fixture.observe({ kind: 'acknowledged', atMs: loadClock.now(), partition, values }),
     );
     const cluster = await ProcessCluster.start({
       shape: { controllers, brokers, gateways },
@@ -160,21 +165,26 @@ export class Fixture {
     for (const slot of this.pool.slots) this.pool.start(slot);
     this.#observing = this.observer.run();
     await this.settled('when it began');
+    await this.#watchUnplannedFaults();
     this.#writing = Promise.all(this.#writers.map((writer) => writer.run()));
     this.#startedMs = performance.now();
+  }
+
+  /** On a busy machine, the coordinator moves and the proxy network stalls without a planned fault. */
+  async #watchUnplannedFaults(): Promise<void> {
+    const report = (node: string): void => {
+      const atMs = loadClock.now();
+      this.observe({ kind: 'fault', atMs: atMs - UNNOTICED_MS, node });
+      this.observe({ kind: 'fault-over', atMs, node });
+    };
+    if (this.#options.isNetworkFaulty) this.#endWatch = watchStalls(() => report('the proxy network'));
+    await onCoordinatorChange(this.client, CONSUMER_OFFSETS_TOPIC, GROUP, () => report('the coordinator'));
   }
 
   /** Stops the writers, and waits for the outcomes of their writes. */
   async stopWriting(): Promise<void> {
     for (const writer of this.#writers) writer.stop();
-    let timer: NodeJS.Timeout | undefined;
-    const timeout = new Promise<true>((resolve) => {
-      timer = setTimeout(() => resolve(true), OUTCOMES_MS);
-    });
-    if (await Promise.race([this.#writing.then(() => false), timeout])) {
-      this.problem('a writer has sends without an outcome');
-    }
-    clearTimeout(timer);
+    await this.recorder.waitForEnd('the outcome of every send', this.#writing);
   }
 
   /** Waits until every slot is a member that knows its assignment, and the group is stable and balanced. */
@@ -205,7 +215,7 @@ export class Fixture {
     return undefined;
   }
 
-  /** Waits until every record in the log has been delivered and committed. */
+  /** Waits until every record in the log has been delivered and committed. A record that is missing then is lost. */
   async drained(): Promise<void> {
     const ends = await endOffsets(this.cluster.bootstrap, TOPIC, this.#options.partitions);
     const explain = () => {
@@ -215,22 +225,18 @@ export class Fixture {
       );
       return laggingPartitions.length === 0 ? undefined : `committed offsets lag in ${laggingPartitions.join(', ')}`;
     };
-    await this.until(explain, 'the group has lag');
+    // Throws, because the checker would report the records that the group has not reached as lost.
+    const progress = (): string => this.checker.committed.join();
+    if (!(await isMetInTime(() => explain() === undefined, { intervalMs: POLL_MS, progress }))) {
+      throw new Error(`The group has stalled before the end of the log: ${explain()}. See ${this.#options.dataDir}.`);
+    }
   }
 
   /** Waits until no reason to wait remains, or records a problem on timeout. Returns the elapsed time. */
-  async until(why: () => string | undefined, problem: string, timeoutMs = SETTLE_MS): Promise<number> {
+  async until(why: () => string | undefined, problem: string): Promise<number> {
     const startMs = performance.now();
-    for (;;) {
-      const reason = why();
-      const elapsedMs = performance.now() - startMs;
-      if (reason === undefined) return elapsedMs;
-      if (elapsedMs > timeoutMs) {
-        this.problem(`${problem} after ${Math.round(timeoutMs / 1000)} s: ${reason}`);
-        return elapsedMs;
-      }
-      await sleep(POLL_MS);
-    }
+    if (!(await isMetInTime(() => why() === undefined, { intervalMs: POLL_MS }))) this.problem(`${problem}: ${why()}`);
+    return performance.now() - startMs;
   }
 
   observe(event: GroupEvent): void {
@@ -240,10 +246,10 @@ export class Fixture {
       this.#records.set(language, (this.#records.get(language) ?? 0) + 1);
     }
     this.#history.write(`${JSON.stringify(event)}\n`);
-    for (const listener of this.#listeners) listener(event);
+    for (const listener of this.#listeners) listener({ ...event, atMs: performance.now() });
   }
 
-  /** Reports every event until the returned function is called. */
+  /** Reports every event, with its wall-clock time, until the returned function is called. */
   listen(listener: (event: GroupEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -300,6 +306,7 @@ export class Fixture {
 
   /** Stops everything, regardless of its state. */
   async close(): Promise<void> {
+    this.#endWatch?.();
     this.observer.stop();
     await this.pool.close();
     await this.client.close(0);

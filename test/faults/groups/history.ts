@@ -1,6 +1,6 @@
 /**
  * The events of a groups run, in the order in which the harness observed them. A member is one process, so a restarted
- * process is a new member.
+ * process is a new member. Times are on the load clock, so a busy machine extends the periods that the checker allows.
  */
 
 export type GroupEvent =

@@ -7,6 +7,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GroupMember } from '../../support/group-member.js';
 import type { Program } from '../../support/examples.js';
+import { loadClock, startTimeout } from '../../support/load-clock.js';
 import type { GroupEvent } from './history.js';
 
 export interface MemberPoolOptions {
@@ -86,7 +87,7 @@ export class MemberPool {
     if (this.#isClosing || (slot.member !== undefined && !slot.member.hasExited)) return;
     const { group, topic, areStatic, logs, onEvent, onProblem } = this.#options;
     const name = `${slot.name}.${++slot.incarnations}`;
-    const now = () => performance.now();
+    const now = () => loadClock.now();
     slot.memberName = name;
     slot.isExpectedToEnd = false;
     slot.blockingFaults = 0;
@@ -163,9 +164,9 @@ export class MemberPool {
     const { member, memberName } = slot;
     const { onEvent } = this.#options;
     slot.blockingFaults++;
-    onEvent({ kind: 'hindered', atMs: performance.now(), member: memberName });
+    onEvent({ kind: 'hindered', atMs: loadClock.now(), member: memberName });
     return () => {
-      onEvent({ kind: 'free', atMs: performance.now(), member: memberName });
+      onEvent({ kind: 'free', atMs: loadClock.now(), member: memberName });
       if (slot.member === member) slot.blockingFaults--;
     };
   }
@@ -175,7 +176,7 @@ export class MemberPool {
     const { member } = slot;
     if (member === undefined || member.hasExited) return;
     slot.isExpectedToEnd = true;
-    this.#options.onEvent({ kind: 'kill', atMs: performance.now(), member: slot.memberName });
+    this.#options.onEvent({ kind: 'kill', atMs: loadClock.now(), member: slot.memberName });
     member.signal('SIGKILL');
     await member.exited;
     slot.owned.clear();
@@ -186,15 +187,15 @@ export class MemberPool {
     const { member, memberName } = slot;
     if (member === undefined || member.hasExited) return;
     slot.isExpectedToEnd = true;
-    this.#options.onEvent({ kind: 'stop', atMs: performance.now(), member: memberName });
+    this.#options.onEvent({ kind: 'stop', atMs: loadClock.now(), member: memberName });
     member.signal('SIGTERM');
-    const timer = setTimeout(() => {
+    const cancelTimeout = startTimeout(LEAVE_MS, () => {
       this.#options.onProblem(`${memberName} has not left ${LEAVE_MS} ms after SIGTERM, and is killed`);
-      this.#options.onEvent({ kind: 'kill', atMs: performance.now(), member: memberName });
+      this.#options.onEvent({ kind: 'kill', atMs: loadClock.now(), member: memberName });
       member.signal('SIGKILL');
-    }, LEAVE_MS);
+    });
     const { code } = await member.exited;
-    clearTimeout(timer);
+    cancelTimeout();
     if (code !== 0 && code !== null) this.#options.onProblem(`${memberName} has left with code ${code}`);
     slot.owned.clear();
   }

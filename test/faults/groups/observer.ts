@@ -4,6 +4,7 @@
  */
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 import type { Admin, GroupDescription } from '@barnabas/client';
+import { loadClock } from '../../support/load-clock.js';
 import type { GroupEvent } from './history.js';
 
 export interface ObserverOptions {
@@ -49,11 +50,11 @@ export class Observer {
     const { admin, group, topic, onEvent } = this.#options;
     const offsets = await admin.listGroupOffsets(group, { timeoutMs: TIMEOUT_MS });
     for (let remaining = EVENT_LOOP_TURNS; remaining > 0; remaining--) await turn();
-    const atMs = performance.now();
+    const atMs = loadClock.now();
     for (const { topic: name, partition, offset } of offsets) {
       if (name === topic && offset >= 0) onEvent({ kind: 'committed', atMs, partition, offset });
     }
-    const askedMs = performance.now();
+    const askedMs = loadClock.now();
     const [description] = await admin.describeGroups([group], { timeoutMs: TIMEOUT_MS });
     if (description === undefined) throw new Error('the group is not described');
     for (let remaining = EVENT_LOOP_TURNS; remaining > 0; remaining--) await turn();
@@ -68,6 +69,6 @@ export class Observer {
     for (const { memberId, assignment } of members) {
       for (const { partition } of assignment) owners.set(partition, [...(owners.get(partition) ?? []), memberId]);
     }
-    this.#options.onEvent({ kind: 'owners', askedMs, atMs: performance.now(), owners: [...owners] });
+    this.#options.onEvent({ kind: 'owners', askedMs, atMs: loadClock.now(), owners: [...owners] });
   }
 }

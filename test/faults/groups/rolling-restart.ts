@@ -9,7 +9,8 @@
  * record, and how long available records waited for the other members. Prints the same for a period without restarts,
  * because a busy machine causes gaps of its own.
  *
- * Exits with status 1 if a partition moves that should not, or if the groups checker finds an anomaly. With `--check`,
+ * Exits with status 1 if a partition moves that should not, or if the groups checker finds an anomaly. Sessions never expire,
+ * so a handover that relied on a timeout would stall. `--check` is the benchmark: it warms up and measures for longer, and
  * also fails if one of the other members goes without a record, or leaves a record waiting, for longer than 200 ms.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -19,6 +20,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Latencies } from '../chaos/latencies.js';
 import { chosen, endWith, positive } from '../../support/suite-helpers.js';
+import { NO_BROKER_TIMEOUTS } from '../../support/short-timeouts.js';
 import type { Slot } from './member-pool.js';
 import { Gaps } from './delivery-gaps.js';
 import { buildMembers, DEFAULT_MEMBERS, Fixture } from './fixture.js';
@@ -26,16 +28,24 @@ import type { FixtureOptions } from './fixture.js';
 import { Waits } from './delivery-delays.js';
 
 const ALLOWED_MS = 200;
-/** Per partition. Until then, about twenty newly started programs are still warming up. */
-const WARM_UP_RECORDS = 250;
-const QUIET_MS = 10_000;
-/** The pause between restarts, so that the effects of one are not attributed to the next. */
-const SETTLE_MS = 1_000;
+interface Timing {
+  /** Per partition. Until then, about twenty newly started programs are still warming up. */
+  readonly warmUpRecords: number;
+  readonly quietMs: number;
+  /** The pause between restarts, so that the effects of one are not attributed to the next. */
+  readonly settleMs: number;
+}
+const BENCHMARK: Timing = { warmUpRecords: 250, quietMs: 10_000, settleMs: 1_000 };
+const TEST: Timing = { warmUpRecords: 25, quietMs: 1_000, settleMs: 0 };
 const MODES = ['static', 'dynamic'] as const;
 type Mode = (typeof MODES)[number];
 
-/** How long a static member's assignment is kept. Longer than a restart takes. */
-const SESSION = { 'group.consumer.session.timeout.ms': '30000', 'group.consumer.heartbeat.interval.ms': '3000' };
+const SETTINGS = {
+  ...NO_BROKER_TIMEOUTS,
+  'replica.socket.timeout.ms': 10_000,
+  'group.consumer.session.timeout.ms': 3_600_000,
+  'group.consumer.heartbeat.interval.ms': 3_000,
+};
 
 interface Watched {
   /** The longest delivery gaps of members. */
@@ -61,6 +71,7 @@ class Rolling {
   constructor(
     private readonly mode: Mode,
     private readonly fixture: Fixture,
+    private readonly timing: Timing,
   ) {
     this.#waiting = new Waits(fixture.partitions);
     fixture.listen((event) => this.#waiting.observe(event));
@@ -69,11 +80,11 @@ class Rolling {
   async run(): Promise<void> {
     const { fixture, mode } = this;
     await fixture.begin();
-    await this.#everybodyReads(WARM_UP_RECORDS);
+    await this.#everybodyReads(this.timing.warmUpRecords);
     await this.#quiet();
     for (const slot of fixture.pool.slots) {
       await this.#restart(slot);
-      await sleep(SETTLE_MS);
+      await sleep(this.timing.settleMs);
     }
     await fixture.stopWriting();
     await fixture.drained();
@@ -117,7 +128,7 @@ class Rolling {
 
   async #quiet(): Promise<void> {
     const gaps = this.#watch(this.fixture.pool.slots);
-    await sleep(QUIET_MS);
+    await sleep(this.timing.quietMs);
     gaps.end({ members: this.#quietMembers, staying: this.#quietPartitions, waits: this.#quietWaits }, new Set());
   }
 
@@ -253,14 +264,14 @@ async function main(): Promise<number> {
       gateways: 2,
       recordsPerSecond: Number(values.rate),
       languages: values.languages.split(','),
-      set: SESSION,
+      set: SETTINGS,
       dataDir,
       logLevel: values['log-level'],
       isNetworkFaulty: false,
     };
     console.log(`rolling restart of ${options.members} ${mode} members (${[...programs.keys()].join(', ')})`);
     const fixture = await Fixture.open(options, programs);
-    const rolling = new Rolling(mode, fixture);
+    const rolling = new Rolling(mode, fixture, values.check ? BENCHMARK : TEST);
     try {
       await rolling.run();
     } finally {

@@ -10,6 +10,7 @@ import type { RunningFault } from '../chaos/faults.js';
 import { planFaults } from '../chaos/plan.js';
 import type { PlannedFault } from '../chaos/plan.js';
 import { tally, formatCounts } from '../chaos/tally.js';
+import { loadClock } from '../../support/load-clock.js';
 import { startGroupFault, durationOf, isMemberFault } from './faults.js';
 import type { GroupFaultContext, GroupFaultKind } from './faults.js';
 import type { Handover } from './handovers.js';
@@ -182,8 +183,8 @@ class Run {
     }
     // The victim is known only once the fault has started, so any node counts as affected until it ends.
     const node = `${kind}@${fault.atMs}`;
-    const endFault = () => fixture.observe({ kind: 'fault-over', atMs: performance.now(), node });
-    fixture.observe({ kind: 'fault', atMs: performance.now(), node });
+    const endFault = () => fixture.observe({ kind: 'fault-over', atMs: loadClock.now(), node });
+    fixture.observe({ kind: 'fault', atMs: loadClock.now(), node });
     this.#countInFlight(
       kind,
       fixture.pool.slots.map(({ memberName }) => memberName),

@@ -1,9 +1,9 @@
 /**
- * `npm run suite -- hung-disk`: three controllers and three brokers run under load with the default timeouts. One of the
- * two disks of broker 1 hangs, first alone and then together with the active controller's. Prints how long writes took to
- * resume; the simulator's `stalls` scenario asserts the bound. Exits with status 1 unless writes resume, the other disk
- * keeps working, the hung disks are reported, the cluster recovers, and every acknowledged record is read back. Needs
- * Linux and gcc.
+ * `npm run suite -- hung-disk`: three controllers and three brokers run under load. One of the two disks of broker 1
+ * hangs, first alone and then together with the active controller's. Sessions never expire, so only the disk monitor can
+ * move a leader. Prints how long writes took to resume; the simulator's `stalls` scenario asserts the bound. Exits with
+ * status 1 unless writes resume, the other disk keeps working, the hung disks are reported, the cluster recovers, and every
+ * acknowledged record is read back. Needs Linux and gcc.
  *
  *   --data-dir DIR   keep data and logs here
  */
@@ -21,12 +21,14 @@ import { check } from '../chaos/checker.js';
 import { DirectWriter } from '../chaos/producers.js';
 import { endOffsets, readEverything } from '../chaos/readers.js';
 import { Recorder } from '../chaos/recorder.js';
+import { NO_BROKER_TIMEOUTS } from '../../support/short-timeouts.js';
 
 const LOAD_TOPIC = 'orders';
 const LOAD_PARTITIONS = 6;
 /** Broker 1 leads all partitions of this topic. */
 const TOPIC = 'led-by-1';
 const PARTITIONS = Array.from({ length: 8 }, (_, partition) => partition);
+const DEFAULT_DISK_TIMEOUT_MS = 5_000;
 const WAIT = { timeoutMs: 90_000, retryErrors: true };
 
 class Drill {
@@ -120,7 +122,7 @@ async function run(dataDir: string): Promise<number> {
     dataDir,
     logLevel: 'info',
     isDirect: true,
-    set: {},
+    set: { ...NO_BROKER_TIMEOUTS, 'barnabas.disk.timeout.ms': DEFAULT_DISK_TIMEOUT_MS },
     isDeferred: () => true,
     onUnexpectedExit: (node, how) => recorder.problem(`${node.name} ${how}`),
   });

@@ -7,6 +7,7 @@
  *   dead-letters  a record that always fails was not dead-lettered, or a record was dead-lettered needlessly
  *   counts        a dead letter was delivered fewer or more times than the group's limit
  *   early         a record was delivered before it was due (delays-beyond-retention.ts)
+ *   reminders     a delayed record is lost, or is in the log and was not delivered
  */
 export interface RecordPlace {
   readonly partition: number;
@@ -65,7 +66,7 @@ export interface QueueHistory {
 }
 
 export interface Anomaly {
-  readonly kind: 'lost' | 'twice' | 'order' | 'dead-letters' | 'counts' | 'early';
+  readonly kind: 'lost' | 'twice' | 'order' | 'dead-letters' | 'counts' | 'early' | 'reminders';
   readonly detail: string;
 }
 

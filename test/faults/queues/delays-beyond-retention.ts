@@ -4,10 +4,14 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BarnabasClient } from '@barnabas/client';
+import { readLog } from '../../support/read-log.js';
+import { waitFor } from '../../support/until.js';
+import { checkDelivery } from '../../support/delivery.js';
 import { QUEUE_OPTIONS } from './options.js';
 import type { Anomaly } from './checker.js';
 
 const REMINDERS = 'reminders';
+const PARTITIONS = 2;
 const RETENTION_MS = 5_000;
 const EVERY_MS = 500;
 const LATE_MS = 60_000;
@@ -32,7 +36,9 @@ export class Reminders {
 
   async start(): Promise<void> {
     const configs = { 'min.insync.replicas': '2', 'retention.ms': String(RETENTION_MS) };
-    await this.client.admin().createTopics([{ name: REMINDERS, partitions: 2, replicationFactor: 3, configs }]);
+    await this.client
+      .admin()
+      .createTopics([{ name: REMINDERS, partitions: PARTITIONS, replicationFactor: 3, configs }]);
     const queue = this.client.queue(REMINDERS, QUEUE_OPTIONS);
     queue.process(({ value }) => {
       const number = Number(String(value));
@@ -43,20 +49,28 @@ export class Reminders {
       if (number % 3 === 0 && reminder.timesTried === 1) throw new Error('not at first');
       reminder.isDone = true;
     });
+    // Retention would delete a reminder that is sent before the group holds its partition.
+    const holdsPartitions = async (): Promise<boolean> => {
+      const [group] = await this.client.admin().shareGroups().describe([REMINDERS]);
+      return group?.partitions.filter(({ startOffset }) => startOffset >= 0).length === PARTITIONS;
+    };
+    await waitFor('the group of the reminders', holdsPartitions, { retryErrors: true });
     void this.#send();
   }
 
-  /** Stops sending, and resolves when all reminders have arrived or are overdue. */
+  /** Stops sending, and resolves when all reminders have arrived or none arrives any more. */
   async end(): Promise<readonly Anomaly[]> {
     this.#isSending = false;
-    const lastMs = Math.max(0, ...this.#all.map(({ dueMs }) => dueMs)) + LATE_MS;
-    const isMissing = ({ isSent, isDone }: Reminder): boolean => isSent && !isDone;
-    while (Date.now() < lastMs && this.#all.some(isMissing)) await sleep(200);
-    const lost = this.#all.flatMap((reminder, number) => (isMissing(reminder) ? [number] : []));
+    const undelivered = await checkDelivery({
+      receiver: 'the reminders',
+      missing: () => this.#all.flatMap(({ isSent, isDone }, number) => (isSent && !isDone ? number : [])),
+      stored: async () => (await readLog(this.client, REMINDERS)).map(({ value }) => Number(String(value))),
+      timeoutMs: 2 * this.delayMs + LATE_MS,
+    });
     const attemptedCount = this.#all.filter(({ timesTried }) => timesTried > 0).length;
     console.log(`reminders: ${this.#all.length} sent, ${attemptedCount} delivered`);
     return [
-      ...lost.map((number) => ({ kind: 'lost', detail: `reminder ${number}` }) as const),
+      ...undelivered.map((detail) => ({ kind: 'reminders', detail }) as const),
       ...this.#early.map((number) => ({ kind: 'early', detail: `reminder ${number}` }) as const),
     ];
   }

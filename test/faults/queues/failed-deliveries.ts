@@ -5,15 +5,15 @@
 import { decodeShareRecord } from '@barnabas/broker/parts';
 import type { BarnabasClient } from '@barnabas/client';
 import { SHARE_GROUP_STATE_TOPIC } from '@barnabas/protocol';
+import { readLog } from '../../support/read-log.js';
 import type { RecordPlace } from './checker.js';
-import { readAll } from './read-all.js';
 
 const PAGE_RECORDS = 256;
 
 /** Assumes that the group consumes one topic. */
 export async function readFailures(client: BarnabasClient, groupId: string): Promise<(place: RecordPlace) => number> {
   const failures = new Map<string, number>();
-  for await (const { key, value } of readAll(client, SHARE_GROUP_STATE_TOPIC)) {
+  for (const { key, value } of await readLog(client, SHARE_GROUP_STATE_TOPIC)) {
     const record = key === null ? undefined : decodeShareRecord({ key, value });
     if (record?.type !== 'page' || record.groupId !== groupId) continue;
     for (const { index, deliveries } of record.value?.tries ?? []) {

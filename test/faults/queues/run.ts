@@ -15,12 +15,15 @@ import { planFaults } from '../chaos/plan.js';
 import type { PlannedFault } from '../chaos/plan.js';
 import { tally, formatCounts } from '../chaos/tally.js';
 import type { Program } from '../../support/examples.js';
+import { watchStalls } from '../../support/load-clock.js';
+import { readLog } from '../../support/read-log.js';
+import { waitFor } from '../../support/until.js';
+import { onCoordinatorChange } from '../chaos/coordinator-changes.js';
 import { WorkerPool } from './worker-pool.js';
 import { readFailures } from './failed-deliveries.js';
 import { checkResults } from './checker.js';
 import type { Anomaly, Interruption, DeadLetter, QueueHistory, Sent, FaultPeriod, Worked } from './checker.js';
 import { QUEUE_OPTIONS } from './options.js';
-import { readAll } from './read-all.js';
 import { Reminders } from './delays-beyond-retention.js';
 
 export const QUEUE_FAULTS = [
@@ -61,7 +64,6 @@ const SETTINGS = {
 };
 /** The time after a node recovers for streams to reopen, locks to expire and metadata to propagate. */
 const RECOVERY_MS = 15_000;
-const EMPTY_MS = 180_000;
 /** Sending pauses at this backlog, so that a busy machine can still finish. */
 const MAX_BACKLOG = 2_000;
 const RECOVERY_TIMEOUT_MS = 60_000;
@@ -139,9 +141,13 @@ class Run {
     // The group's configuration overrides the defaults that the example workers send.
     await this.client.admin().shareGroups().alterConfig(QUEUE, QUEUE_OPTIONS);
     const first = queue.consumer({ maxRecords: 1 });
-    while (first.lockDurationMs === 0) await sleep(20);
+    await waitFor('the group to exist', () => first.lockDurationMs > 0, { intervalMs: 20 });
     await first.close();
-    await this.#watchCoordinator();
+    // A new coordinator knows no locks.
+    await onCoordinatorChange(this.client, SHARE_GROUP_STATE_TOPIC, QUEUE, () =>
+      this.#onUnplannedFault(performance.now() - RECOVERY_MS),
+    );
+    const endWatch = watchStalls((fromMs) => this.#onUnplannedFault(fromMs));
     this.pool.start();
     const reminders = new Reminders(this.client, this.options.delayMs);
     await reminders.start();
@@ -152,6 +158,7 @@ class Run {
     this.#isSending = false;
     await sending;
     await this.#waitUntilEmpty();
+    endWatch();
     await this.#readLetters();
     this.#failuresOf = await readFailures(this.client, QUEUE);
     this.#reminded = await reminders.end();
@@ -285,41 +292,27 @@ class Run {
     return topic?.partitions[coordinatorPartition(QUEUE, topic.partitions.length)];
   }
 
-  /** On a busy machine brokers are fenced without a fault of this run, and the next coordinator knows no locks. */
-  async #watchCoordinator(): Promise<void> {
-    const { view } = this.client.router;
-    await view.ensureTopic(SHARE_GROUP_STATE_TOPIC, { timeoutMs: RECOVERY_TIMEOUT_MS, allowAutoTopicCreation: false });
-    let epoch = this.#coordinating()?.leaderEpoch;
-    view.onChange(() => {
-      const now = this.#coordinating()?.leaderEpoch;
-      if (now === epoch) return;
-      epoch = now;
-      const atMs = performance.now();
-      this.#faultPeriods.push({ fromMs: atMs - RECOVERY_MS, untilMs: atMs + RECOVERY_MS });
+  #onUnplannedFault(fromMs: number): void {
+    this.#faultPeriods.push({ fromMs, untilMs: performance.now() + RECOVERY_MS });
+  }
+
+  /** Throws if the queue stalls, because the checker would report the records that it still holds as lost. */
+  async #waitUntilEmpty(): Promise<void> {
+    let depth = -1;
+    const isEmpty = async (): Promise<boolean> => {
+      const [group] = await this.client.admin().shareGroups().describe([QUEUE]);
+      if (group?.partitions.every((partition) => partition.depth >= 0) !== true) return false;
+      depth = group.partitions.reduce((sum, partition) => sum + partition.depth, 0);
+      return depth === 0;
+    };
+    await waitFor(`the queue to be empty (see ${this.options.dataDir})`, isEmpty, {
+      retryErrors: true,
+      progress: () => depth,
     });
   }
 
-  async #waitUntilEmpty(): Promise<void> {
-    const deadlineMs = performance.now() + EMPTY_MS;
-    for (;;) {
-      const [group] = await this.client
-        .admin()
-        .shareGroups()
-        .describe([QUEUE])
-        .catch(() => []);
-      const depth = group?.partitions.reduce((sum, one) => sum + Math.max(0, one.depth), 0) ?? -1;
-      const isKnown = group?.partitions.every((partition) => partition.depth >= 0) === true;
-      if (isKnown && depth === 0) return;
-      if (performance.now() > deadlineMs) {
-        this.onProblem(`${depth} records are left after ${EMPTY_MS / 1_000} s`);
-        return;
-      }
-      await sleep(200);
-    }
-  }
-
   async #readLetters(): Promise<void> {
-    for await (const { value, headers } of readAll(this.client, DEAD)) {
+    for (const { value, headers } of await readLog(this.client, DEAD)) {
       const deliveries = headers.find(({ key }) => key === '__dlq.errors.delivery.count')?.value;
       const number = Number((value?.toString() ?? '').replace('bad ', ''));
       this.#letters.push({ number, deliveries: Number(deliveries?.toString()) });

@@ -43,6 +43,7 @@ export class Worker {
 export class WorkerPool {
   readonly workers: readonly Worker[];
   #isClosing = false;
+  #turnMs: number | undefined;
 
   constructor(private readonly options: WorkerPoolOptions) {
     const { programs, size, bootstrap } = options;
@@ -70,6 +71,12 @@ export class WorkerPool {
     );
   }
 
+  /** Lines that are read in one turn of the event loop get one time, because their order is unknown, however long it takes. */
+  #timeOfTurn(): number {
+    if (this.#turnMs === undefined) setImmediate(() => (this.#turnMs = undefined));
+    return (this.#turnMs ??= performance.now());
+  }
+
   #start(worker: Worker): void {
     if (this.#isClosing) return;
     const { queue, logs, onWorked, onProblem } = this.options;
@@ -86,7 +93,7 @@ export class WorkerPool {
     createInterface({ input: child.stdout }).on('line', (line) => {
       const number = Number(/^\d+ \d+ (\d+)$/.exec(line)?.[1] ?? NaN);
       if (Number.isNaN(number)) onProblem(`${worker.name} has printed: ${line}`);
-      else onWorked({ worker: worker.name, atMs: performance.now(), number });
+      else onWorked({ worker: worker.name, atMs: this.#timeOfTurn(), number });
     });
     child.once('error', (error) => onProblem(`${worker.name} cannot start: ${error.message}`));
     // Restarts workers that were killed, and the Java example, which exits on an error.

@@ -22,6 +22,8 @@ import { Workload } from './workload.js';
 const WORKERS = { writers: 6, readers: 6, creators: 1 };
 /** Queries that queue up at the suspended leader until it resumes. */
 const QUERY_STOPPED_EVERY_MS = 50;
+/** The pause lasts until this many queries wait, and the new leader has acknowledged as many changes before them. */
+const MIN_QUERIES = 20;
 
 interface Options {
   readonly kills: number;
@@ -87,8 +89,9 @@ class Run {
     controllers.pause(leaderId);
     const { newLeader, tookMs } = await this.#awaitLeader(leaderId, stoppedAt);
     const before = workload.acknowledged;
+    await workload.progress(MIN_QUERIES);
     const queries: Promise<boolean>[] = [];
-    while (performance.now() - stoppedAt < given.pauseSeconds * 1000) {
+    while (queries.length < MIN_QUERIES || performance.now() - stoppedAt < given.pauseSeconds * 1000) {
       queries.push(workload.readAt(leaderId, 60_000).catch(() => false));
       await sleep(QUERY_STOPPED_EVERY_MS);
     }

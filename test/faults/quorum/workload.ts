@@ -7,8 +7,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { announcedFeatures } from '@barnabas/metadata';
-import { BarnabasError, internal, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto, internal, v1 } from '@barnabas/protocol';
 import type { RegisterOperation } from '@barnabas/sim/linearizability';
+import { until, waitFor } from '../../support/until.js';
 import type { Controllers } from './controllers.js';
 
 const REGISTERS = ['r0', 'r1', 'r2', 'r3'];
@@ -61,6 +62,11 @@ export class Workload {
 
   /** Registers a dummy broker to host the topics, and creates the topics whose retention is read. */
   async prepare(): Promise<void> {
+    await waitFor('the topics to be created', () => this.#prepareOnce().then(() => true), { retryErrors: true });
+  }
+
+  /** Can be repeated, because a busy machine may replace the leader at any time. */
+  async #prepareOnce(): Promise<void> {
     this.#leaderId = (await this.controllers.leader()).leaderId;
     const channel = this.controllers.connector.channel(this.controllers.address(this.#leaderId));
     const brokers = channel.client(internal.ControllerServiceDefinition);
@@ -76,7 +82,12 @@ export class Workload {
     await brokers.brokerHeartbeat(
       internal.BrokerHeartbeatRequest.create({ brokerId: 100, brokerEpoch, metadataOffset: 1_000_000 }),
     );
-    for (const name of REGISTERS) await this.#create(name);
+    const request = v1.CreateTopicsRequest.create({ topics: REGISTERS.map((name) => v1.NewTopic.create({ name })) });
+    for (const { error } of (await this.#admin().createTopics(request)).results) {
+      if (error !== undefined && errorFromProto(error).errorName !== 'TOPIC_ALREADY_EXISTS')
+        throw errorFromProto(error);
+    }
+    this.acknowledgedTopics.push(...REGISTERS);
   }
 
   start(workers: { readonly writers: number; readonly readers: number; readonly creators: number }): void {
@@ -102,7 +113,8 @@ export class Workload {
   /** Resolves when N more changes have been acknowledged. */
   async progress(changes: number): Promise<void> {
     const targetCount = this.#acknowledged + changes;
-    while (this.#acknowledged < targetCount) await sleep(5);
+    const options = { intervalMs: 5, progress: () => this.#acknowledged };
+    await waitFor(`${changes} more changes`, () => this.#acknowledged >= targetCount, options);
   }
 
   /** Sends one query to one controller, and records it. Returns true if it succeeded. */
@@ -123,7 +135,12 @@ export class Workload {
   }
 
   /** Acknowledged topics that are missing. Every controller that responds must know all of them. */
-  async missingTopics(): Promise<string[]> {
+  missingTopics(): Promise<string[]> {
+    const options = { what: 'the leader to describe the topics', timeoutMs: 120_000, retryErrors: true };
+    return until(() => this.#missingAtLeader(), options);
+  }
+
+  async #missingAtLeader(): Promise<string[]> {
     const { leaderId } = await this.controllers.leader();
     const missing: string[] = [];
     for (let position = 0; position < this.acknowledgedTopics.length; position += 1000) {

@@ -5,7 +5,7 @@
  * Invariant: only one node of each kind is down at a time, and the next is restarted only after it has caught up.
  */
 import { execFile } from 'node:child_process';
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
@@ -28,6 +28,8 @@ const NETWORK = `127.${1 + ((process.pid >> 8) % 254)}.${process.pid & 255}`;
 export const addressOf = (host: string): string => `${NETWORK}.${10 + HOSTS.indexOf(host)}`;
 export const NODE_ADDRESSES: readonly string[] = HOSTS.map(addressOf);
 
+const TCP_ESTABLISHED = '01';
+
 const BASE = {
   'cluster.id': 'rollout-rollout-rolloQ',
   'controller.quorum.voters': CONTROLLERS.map((host, index) => `${index + 1}@${host}:7800`).join(','),
@@ -38,12 +40,25 @@ const BASE = {
   'broker.http.port': '0',
   'controller.http.port': '0',
   // Connections are renewed constantly, so that every state of the certificates is exercised.
-  'barnabas.connections.max.age.ms': '30000',
-  'barnabas.connections.max.age.grace.ms': '10000',
+  'barnabas.connections.max.age.ms': '15000',
+  'barnabas.connections.max.age.grace.ms': '5000',
   'controller.listeners': 'CONTROLLER://c1:7800',
   listeners: 'CLIENT://b1:7700',
   'gateway.listeners': 'CLIENT://g1:7600',
 };
+
+/** The established connections that the nodes have accepted, as pairs of addresses. Needs Linux. */
+export function openConnections(): readonly string[] {
+  const hexOf = (address: string) =>
+    Buffer.from(address.split('.').map(Number).reverse()).toString('hex').toUpperCase();
+  const hosts = NODE_ADDRESSES.map(hexOf);
+  return readFileSync('/proc/net/tcp', 'latin1')
+    .split('\n')
+    .flatMap((line) => {
+      const [, local = '', remote, state] = line.trim().split(/\s+/);
+      return state === TCP_ESTABLISHED && hosts.includes(local.slice(0, 8)) ? `${local} ${remote}` : [];
+    });
+}
 
 /** An error means "not yet", because nodes are restarting. */
 export const until = (what: string, condition: () => Promise<boolean>): Promise<void> =>

@@ -5,6 +5,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer } from '@barnabas/client';
+import { checkDelivery } from '../../support/delivery.js';
+import { readLog } from '../../support/read-log.js';
+import { present } from '@barnabas/common';
 import { until } from './cluster.js';
 import type { Values } from './cluster.js';
 
@@ -60,9 +63,9 @@ export class Load {
     if (clientSet === undefined) return;
     clientSet.isWorking = false;
     await Promise.all(clientSet.work.slice(0, -1));
-    await until('everything written is read', async () => this.#unread.size === 0).catch(() => {
-      this.problems.push(`${this.#unread.size} records were acknowledged and never read`);
-    });
+    const log = () => readLog(present(clientSet.clients[0], 'a client'), TOPIC);
+    const stored = async () => (await log()).map(({ value }) => Number(String(value)));
+    this.problems.push(...(await checkDelivery({ receiver: 'the group', missing: () => [...this.#unread], stored })));
     await this.#end(clientSet);
   }
 

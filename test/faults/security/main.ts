@@ -9,13 +9,12 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { v1 } from '@barnabas/protocol';
 import { CertificateStore, createConnector } from '@barnabas/rpc';
 import { makeCertificate } from '@barnabas/auth';
 import { endWith } from '../../support/suite-helpers.js';
-import { addressOf, BROKERS, Cluster, GATEWAYS, until } from './cluster.js';
+import { addressOf, BROKERS, Cluster, GATEWAYS, openConnections, until } from './cluster.js';
 import type { Values } from './cluster.js';
 import { Load, TOPIC } from './load.js';
 import { readGuide } from './rollout-guide.js';
@@ -25,8 +24,6 @@ import { acceptsCertificate, renewAll } from './renewal.js';
 const PASSWORDS = { admin: 'admin-secret', ann: 'ann-secret' };
 /** Requests between two steps. */
 const PROGRESS = 300;
-/** All connections are renewed within this time. See barnabas.connections.max.age.ms in cluster.ts. */
-const CONNECTIONS_MS = 45_000;
 
 class Rollout {
   readonly problems: string[] = [];
@@ -89,7 +86,9 @@ class Rollout {
 
   async renew(): Promise<void> {
     await renewAll(this.cluster.directory);
-    await sleep(CONNECTIONS_MS);
+    const old = openConnections();
+    if (old.length === 0) throw new Error('/proc/net/tcp lists no connection of the cluster.');
+    await until('every connection is renewed', async () => !openConnections().some((one) => old.includes(one)));
     await this.#checkClosed();
     await this.#pause('All certificates and their authority are renewed');
   }

@@ -2,8 +2,9 @@
 import type { BarnabasClient } from '@barnabas/client';
 import type { Random } from '@barnabas/common';
 import type { Pace } from '../chaos/pace.js';
+import { readLog } from '../../support/read-log.js';
 import type { Written, WrittenRecord } from './checker.js';
-import { INPUTS, OUTPUTS, PARTITIONS } from './topology.js';
+import { INPUTS, OUTPUTS } from './topology.js';
 
 const WORDS = 200;
 const WORDS_PER_LINE = 3;
@@ -39,25 +40,10 @@ export async function readCommitted(client: BarnabasClient): Promise<Written> {
 }
 
 async function readTopic(client: BarnabasClient, topic: string): Promise<readonly WrittenRecord[]> {
-  const consumer = client.consumer({ isolationLevel: 'read_committed' });
-  const all = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic, partition }));
-  const ends = await consumer.endOffsets(all);
-  await consumer.assign(all.map((partition) => ({ ...partition, position: 'earliest' })));
-  const writtenRecords: WrittenRecord[] = [];
-  // Transaction markers advance the position without delivering a record.
-  const isRead = () => all.every((partition, index) => positionOf(partition) >= (ends[index]?.offset ?? 0));
-  const positionOf = (partition: { topic: string; partition: number }) => {
-    try {
-      return consumer.position(partition);
-    } catch {
-      return -1;
-    }
-  };
-  while (!isRead()) {
-    for (const { key, value, timestamp } of await consumer.poll(100)) {
-      writtenRecords.push({ key: String(key ?? ''), value: String(value ?? ''), timestamp });
-    }
-  }
-  await consumer.close();
-  return writtenRecords;
+  const records = await readLog(client, topic, 'read_committed');
+  return records.map(({ key, value, timestamp }) => ({
+    key: String(key ?? ''),
+    value: String(value ?? ''),
+    timestamp,
+  }));
 }

@@ -16,6 +16,7 @@ import { ProcessCluster } from '../../support/process-cluster.js';
 import { Pace } from '../chaos/pace.js';
 import { describe, planFaults } from '../chaos/plan.js';
 import { chosenFaults, endWith, positive } from '../../support/suite-helpers.js';
+import { NO_BROKER_TIMEOUTS } from '../../support/short-timeouts.js';
 import { compare } from './checker.js';
 import type { Anomaly } from './checker.js';
 import { injectFault, KILL_KINDS, KILLS } from './faults.js';
@@ -38,13 +39,12 @@ const HELP = `npm run suite -- streams [options]
 faults:
 ${KILL_KINDS.map((kind) => `  ${kind.padEnd(22)}${KILLS[kind]}`).join('\n')}
 `;
+/** Short, so that the tasks of a killed or paused instance move. The checks hold if a busy machine expires further sessions. */
 const SESSION_MS = 10_000;
-/** Short enough for many elections and rebalances per run, and long enough that a busy machine causes none. */
+/** While static members restart, no session may expire. */
+const STATIC_SESSION_MS = 3_600_000;
 const SETTINGS = {
-  'broker.session.timeout.ms': 6_000,
-  'broker.heartbeat.interval.ms': 1_000,
-  'replica.lag.time.max.ms': 10_000,
-  'replica.socket.timeout.ms': 5_000,
+  ...NO_BROKER_TIMEOUTS,
   'min.insync.replicas': 2,
   'default.replication.factor': 3,
   'offsets.topic.num.partitions': 4,
@@ -143,14 +143,16 @@ async function waitUntilStable(instances: readonly Instance[]): Promise<void> {
   reportProblem(`not all instances run: ${instances.map(({ name, state }) => `${name} ${state}`).join(', ')}`);
 }
 
-/** Static members that restart in time keep their tasks and state, and the others see no rebalance. */
+/** Static members that restart keep their tasks and state, and the others see no rebalance. */
 async function restartOneByOne(instances: readonly Instance[], client: BarnabasClient): Promise<void> {
   log('restarting all instances as static members');
   for (const instance of instances) await instance.end('SIGTERM');
   for (const instance of instances) instance.start(true);
   log('waiting for a balanced assignment');
   const members = instances.length * Number(values.threads);
-  const before = await division(client, members);
+  await division(client, members);
+  const ops = [{ key: 'consumer.session.timeout.ms', value: String(STATIC_SESSION_MS) }];
+  await client.admin().incrementalAlterConfigs([{ resource: { type: 'group', name: APPLICATION }, ops }]);
   // The instances may still be restoring their state.
   const restoredCount = () => new Set(instances.flatMap((instance) => [...instance.restored.keys()])).size;
   if (
@@ -163,6 +165,7 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
     );
     log(`WARNING: timed out waiting for all tasks to be restored: ${states.join(', ')}`);
   }
+  const before = await division(client, members);
   for (const instance of instances) {
     const wasMs = performance.now();
     await instance.end('SIGTERM');
@@ -174,8 +177,7 @@ async function restartOneByOne(instances: readonly Instance[], client: BarnabasC
     // The last change is followed by its transaction marker.
     const read = [...instance.restored].filter(([, offsets]) => offsets > 2);
     log(`${instance.name} was restarted in ${elapsedMs} ms and had to restore ${read.length} tasks`);
-    // The group waits no longer than this for the member.
-    if (read.length > 0 && elapsedMs < SESSION_MS) {
+    if (read.length > 0) {
       reportProblem(`${instance.name} had to restore ${read.map(([task, n]) => `${task}: ${n}`).join(', ')}`);
     }
   }
@@ -211,16 +213,16 @@ async function division(client: BarnabasClient, members: number): Promise<string
 async function finalAnomalies(client: BarnabasClient): Promise<readonly Anomaly[]> {
   let anomalies: readonly Anomaly[] = [];
   let outputs = -1;
-  for (let quietSince = performance.now(); performance.now() - quietSince < 30_000; await sleep(1_000)) {
+  const isCorrect = async (): Promise<boolean> => {
     const written = await readCommitted(client);
     anomalies = compare(written, WINDOW_MS);
-    if (anomalies.length === 0) {
+    outputs = written.counts.length + written.pairs.length;
+    if (anomalies.length === 0)
       log(`${written.counts.length} updates of counts and ${written.pairs.length} pairs are right`);
-      return [];
-    }
-    const now = written.counts.length + written.pairs.length;
-    if (now !== outputs) quietSince = performance.now();
-    outputs = now;
+    return anomalies.length === 0;
+  };
+  if (!(await isMetInTime(isCorrect, { timeoutMs: 90_000, intervalMs: 1_000, progress: () => outputs }))) {
+    reportProblem('the output has stopped changing, and is not correct');
   }
   if (anomalies.length > MAX_SHOWN) reportProblem(`${anomalies.length} anomalies; the first are`);
   return anomalies.slice(0, MAX_SHOWN);
