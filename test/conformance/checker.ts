@@ -6,10 +6,19 @@ export interface Expectation {
   readonly exactlyOnceWithKeys?: number;
 }
 
+/** The numbers from 0 to `sent` - 1 that were not seen. */
+export function unseen(seen: readonly number[], sent: number): number[] {
+  const isSeen = new Uint8Array(sent);
+  for (const n of seen) isSeen[n] = 1;
+  const numbers: number[] = [];
+  for (let n = isSeen.indexOf(0); n >= 0; n = isSeen.indexOf(0, n + 1)) numbers.push(n);
+  return numbers;
+}
+
 /** Returns one line for each kind of violation. */
 export function violations(seen: readonly number[], { sent, exactlyOnceWithKeys: keys }: Expectation): string[] {
   const found = {
-    lost: [] as number[],
+    lost: unseen(seen, sent),
     unexpected: [] as number[],
     duplicated: [] as number[],
     reordered: [] as number[],
@@ -25,7 +34,6 @@ export function violations(seen: readonly number[], { sent, exactlyOnceWithKeys:
     }
     unique.add(n);
   }
-  for (let n = 0; n < sent; n++) if (!unique.has(n)) found.lost.push(n);
   return Object.entries(found)
     .filter(([, numbers]) => numbers.length > 0)
     .map(([kind, numbers]) => `${numbers.length} ${kind}: ${numbers.slice(0, 10).join(', ')}`);

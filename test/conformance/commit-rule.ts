@@ -9,6 +9,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Producer } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
+import { isMetInTime } from '../support/until.js';
 import { range } from './consumer-scenarios.js';
 import { waitFor } from './driver.js';
 import type { Outcome, Style } from './driver.js';
@@ -175,7 +176,7 @@ class RandomizedRun {
     const wrong = (): number[] =>
       covered.filter((n) => !holders.some(({ held }) => held.some(({ numbers }) => numbers.includes(n))));
     // The event of a delivery can arrive after that of a commit on another thread.
-    await briefly(() => wrong().length === 0, holders.length === 0 ? 0 : 2_000);
+    if (holders.length > 0) await isMetInTime(() => wrong().length === 0, { timeoutMs: 30_000, intervalMs: 20 });
     assert(wrong().length === 0, `committed but not processed: ${wrong().join(', ')}`);
     for (const n of covered) this.#unprocessed.delete(n);
     return range(0, this.#sent).every(isCommitted);

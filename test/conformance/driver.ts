@@ -10,8 +10,8 @@ import { spawn } from 'node:child_process';
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createWriteStream } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Program } from '../support/examples.js';
+import { until } from '../support/until.js';
 
 /** `run` has handlers in key order. The last three exist only in TypeScript, and `poll` does not exist in Go. */
 export type Style =
@@ -201,13 +201,13 @@ export class Run {
 
 const TIMEOUT_MS = 120_000;
 
-/** Polls until the condition holds. */
-export async function waitFor(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + TIMEOUT_MS;
-  while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`);
-    await sleep(50);
-  }
+/** Polls until the condition holds. `progress` restarts the timeout whenever its value changes. */
+export async function waitFor(
+  what: string,
+  holds: () => boolean | Promise<boolean>,
+  progress?: () => number,
+): Promise<void> {
+  await until(holds, { what, timeoutMs: TIMEOUT_MS, intervalMs: 50, ...(progress && { progress }) });
 }
 
 export class Driver {
@@ -245,9 +245,9 @@ export class Driver {
   }
 
   /** Runs a command to its end, and rejects if it fails. */
-  async call(command: Command): Promise<Run> {
+  async call(command: Command, progress?: () => number): Promise<Run> {
     const run = this.start(command);
-    await waitFor(command.op, () => run.isDone);
+    await waitFor(command.op, () => run.isDone, progress);
     return run;
   }
 

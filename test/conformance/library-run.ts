@@ -6,8 +6,10 @@ import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
 import { present } from '@barnabas/common';
 import type { Program } from '../support/examples.js';
-import { verify } from './checker.js';
-import { Driver, waitFor } from './driver.js';
+import { checkDelivery } from '../support/delivery.js';
+import { readLog } from '../support/read-log.js';
+import { unseen, verify } from './checker.js';
+import { Driver } from './driver.js';
 import type { Command, Run } from './driver.js';
 
 export const PARTITIONS = 2;
@@ -120,7 +122,7 @@ export class Lane {
       intervalMs,
     };
     this.#sent += count;
-    await this.driver.call(command);
+    await this.driver.call(command, () => this.written);
   }
 
   /** Produces until `stop` is called, which sends `count` more records and waits for the acknowledgements. */
@@ -158,27 +160,26 @@ export class Lane {
   async settle(): Promise<void> {
     const sent = this.#sent;
     const once = { sent, exactlyOnceWithKeys: KEYS };
-    const views = () =>
-      (
-        [
-          ['the produced topic', this.#input.map(Number), once],
-          ['the reader', this.#reader?.numbers ?? [], once],
-          ['the group', this.members.flatMap((member) => member.numbers), { sent }],
-          ['the queue', this.workers.flatMap((worker) => worker.numbers), { sent }],
-          ['the exactly-once output', this.#output.map(Number), once],
-        ] as const
-      ).filter(([what]) => what !== 'the queue' || !this.options.lacksQueues);
-    const verifyAll = () => views().forEach(([what, seen, expectation]) => verify(what, seen, expectation));
-    await waitFor('all records', () => {
-      for (const run of [this.#reader, ...this.members, ...this.workers, ...this.transforms]) void run?.isDone;
-      // Copying all views on every poll would take processor time from the libraries.
-      if (this.#output.length < sent) return false;
-      return views().every(([, seen]) => new Set(seen).size >= sent);
-    }).catch((error: Error) => {
-      if (error.message.startsWith('timed out')) verifyAll();
-      throw error;
-    });
-    verifyAll();
+    const numbersOf = (runs: readonly Run[]) => runs.flatMap(({ numbers }) => numbers);
+    const views = [
+      ['the produced topic', () => this.#input.map(Number), once],
+      ['the reader', () => this.#reader?.numbers ?? [], once],
+      ['the group', () => numbersOf(this.members), { sent }],
+      ['the exactly-once output', () => this.#output.map(Number), once],
+      ...(this.options.lacksQueues ? [] : ([['the queue', () => numbersOf(this.workers), { sent }]] as const)),
+    ] as const;
+    const stored = async () =>
+      (await readLog(this.options.observer, this.name)).map(({ value }) => Number(String(value)));
+    for (const [receiver, seen] of views) {
+      const missing = (): number[] => {
+        // Throws if a command has failed.
+        for (const run of [this.#reader, ...this.members, ...this.workers, ...this.transforms]) void run?.isDone;
+        return unseen(seen(), sent);
+      };
+      const problems = await checkDelivery({ receiver, missing, stored });
+      if (problems.length > 0) throw new Error(problems.join('\n'));
+    }
+    for (const [receiver, seen, expectation] of views) verify(receiver, seen(), expectation);
   }
 
   kill(): void {

@@ -76,6 +76,8 @@ async function main(directory: string): Promise<number> {
       if (fault === 'program') loader.child.kill('SIGKILL');
       else await postgres.crash();
       assert.notEqual((await loader.exited)[0], 0, 'the program must not report success');
+      // The next process would otherwise wait for the session of a killed one to expire.
+      await client.admin().removeGroupMembers('warehouse');
       await session.end();
       if (fault === 'database') await postgres.up();
       session = await connect(postgres.url);

@@ -8,6 +8,7 @@ import { BarnabasClient } from '@barnabas/client';
 import { silentLogger } from '@barnabas/common';
 import { ProcessCluster } from '../support/process-cluster.js';
 import { chosen, endWith, withDataDirectory } from '../support/suite-helpers.js';
+import { NO_BROKER_TIMEOUTS } from '../support/short-timeouts.js';
 import { Lane } from './library-run.js';
 import { startProxy } from './proxies.js';
 import { inEach, SCENARIOS, SHORT_SCENARIOS, sigterm } from './scenarios.js';
@@ -66,6 +67,8 @@ async function main(directory: string): Promise<number> {
     logLevel: 'info',
     isDirect: true,
     set: {
+      // The scenario that pauses a broker needs it to stay in the ISR.
+      ...NO_BROKER_TIMEOUTS,
       'min.insync.replicas': 2,
       'group.consumer.heartbeat.interval.ms': 500,
       'offsets.topic.num.partitions': 3,

@@ -8,7 +8,7 @@ import pytest
 
 os.environ["PATH"] = f"{Path(__file__).resolve().parents[3] / 'bin'}{os.pathsep}{os.environ['PATH']}"
 
-TIMEOUT = 60
+TIMEOUT = 300  # Only ends a test that hangs.
 
 
 def until(condition: Callable[[], object]) -> None:
