@@ -78,7 +78,7 @@ export function hiddenLag(sent: readonly Acknowledged[], stated: readonly Stated
     const endOffset = item.endOffset ?? 0;
     const completeUntil = item.askedAt - item.lagMs;
     const missing = sent.filter(
-      (record) => nameOf(record) === nameOf(item) && record.offset >= endOffset && record.at < completeUntil,
+      (record) => record.offset >= endOffset && record.at < completeUntil && nameOf(record) === nameOf(item),
     );
     return summarize(missing, (record) => {
       const ageMs = Math.round(item.askedAt - record.at);
@@ -120,7 +120,9 @@ export function checkResumedReads(
 ): string[] {
   const starts = new Map(positions.map((position) => [nameOf(position), position.offset]));
   const byPlace = new Map<string, LoggedRecord[]>();
-  for (const read of reads) byPlace.set(nameOf(read), [...(byPlace.get(nameOf(read)) ?? []), read]);
+  for (const read of reads) {
+    if (byPlace.get(nameOf(read))?.push(read) === undefined) byPlace.set(nameOf(read), [read]);
+  }
   return [...new Set(log.map(nameOf))].flatMap((name) => {
     const due = log.filter((record) => nameOf(record) === name && record.offset >= (starts.get(name) ?? 0));
     const read = byPlace.get(name) ?? [];
@@ -145,7 +147,7 @@ export interface Job {
   readonly value: string;
   /** The earliest delivery time, or 0 for immediate delivery. */
   readonly dueMs: number;
-  /** Its first delivery fails. */
+  /** It fails in the first cluster. */
   readonly isHard: boolean;
 }
 
@@ -163,7 +165,7 @@ export function checkJobDeliveries(
   first: readonly Delivery[],
   second: readonly Delivery[],
 ): string[] {
-  return jobs.flatMap(({ value, dueMs, isHard }) => {
+  return jobs.flatMap(({ value, dueMs }) => {
     const wasDone = first.some((candidate) => candidate.value === value && candidate.isDone);
     const given = second.filter((item) => item.value === value);
     if (wasDone)
@@ -172,7 +174,7 @@ export function checkJobDeliveries(
     if (only === undefined) return [`${value} was done nowhere`];
     if (given.length > 1) return [`${value} came ${given.length} times in the second cluster`];
     if (only.at < dueMs) return [`${value} came ${dueMs - only.at} ms before its time`];
-    const due = isHard ? 2 : 1;
+    const due = first.filter((candidate) => candidate.value === value).length + 1;
     return only.deliveryCount === due ? [] : [`${value} came as delivery ${only.deliveryCount}, not ${due}`];
   });
 }

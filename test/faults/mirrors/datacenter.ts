@@ -1,10 +1,12 @@
 /** One datacenter in the drill: a cluster of real processes, its operator's commands, and the contents of its logs. */
 import { BarnabasClient } from '@barnabas/client';
-import type { Consumer } from '@barnabas/client';
+import type { ConsumerRecord } from '@barnabas/client';
 import path from 'node:path';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import { command } from '../../support/command.js';
-import type { LoggedRecord, Place, Position } from './checker.js';
+import { readLog } from '../../support/read-log.js';
+import { NO_BROKER_TIMEOUTS } from '../../support/short-timeouts.js';
+import type { LoggedRecord, Position } from './checker.js';
 
 export interface SiteOptions {
   readonly name: string;
@@ -13,9 +15,9 @@ export interface SiteOptions {
   readonly onProblem: (problem: string) => void;
 }
 
-const TIMEOUT_MS = 300_000;
-const POLL_MS = 250;
 const REQUEST_TIMEOUT_MS = 10_000;
+/** Includes retries. No call is expected to run out of them. */
+const API_TIMEOUT_MS = 300_000;
 
 export class Site {
   readonly #clients = new Set<BarnabasClient>();
@@ -30,11 +32,12 @@ export class Site {
       shape: { controllers: 1, brokers, gateways: 0 },
       dataDir: path.join(dataDir, name),
       set: {
+        ...NO_BROKER_TIMEOUTS,
         'offsets.topic.num.partitions': 3,
         'offsets.topic.replication.factor': brokers,
         // The minimum retention. Mirrored offsets must outlive it.
         'offsets.retention.minutes': 1,
-        'offsets.retention.check.interval.ms': 5_000,
+        'offsets.retention.check.interval.ms': 1_000,
         'share.coordinator.state.topic.num.partitions': 3,
         'share.coordinator.state.topic.replication.factor': brokers,
         'transaction.state.log.num.partitions': 3,
@@ -63,7 +66,7 @@ export class Site {
       bootstrap: this.bootstrap,
       clientId,
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
-      defaultApiTimeoutMs: 3 * REQUEST_TIMEOUT_MS,
+      defaultApiTimeoutMs: API_TIMEOUT_MS,
     });
     this.#clients.add(client);
     return client;
@@ -90,25 +93,8 @@ export class Site {
   /** Reads all records, or only committed ones, up to the current end offsets. */
   async dump(topics: Readonly<Record<string, number>>, isolationLevel: 'read_committed' | 'read_uncommitted') {
     const client = this.client('dump');
-    const consumer = client.consumer({ isolationLevel, fetchMaxWaitMs: 50 });
-    const topicPartitions = placesOf(topics);
-    await consumer.assign(topicPartitions.map((place) => ({ ...place, position: 'earliest' as const })));
-    const ends = await consumer.endOffsets(topicPartitions);
-    const loggedRecords: LoggedRecord[] = [];
-    const isDone = () => ends.every((end) => end.offset === 0 || positionOf(consumer, end) >= end.offset);
-    for (const deadline = performance.now() + TIMEOUT_MS; !isDone(); ) {
-      for (const { topic, partition, offset, timestamp, key, value } of await consumer.poll(POLL_MS)) {
-        loggedRecords.push({
-          topic,
-          partition,
-          offset,
-          timestamp,
-          key: key?.toString() ?? null,
-          value: value?.toString() ?? '',
-        });
-      }
-      if (performance.now() > deadline) throw new Error(`${this.name} cannot be read to its end`);
-    }
+    const records = await Promise.all(Object.keys(topics).map((topic) => readLog(client, topic, isolationLevel)));
+    const loggedRecords = records.flat().map(loggedRecordOf);
     await this.closeClient(client);
     return loggedRecords.sort((one, other) => one.offset - other.offset);
   }
@@ -139,11 +125,6 @@ export function placesOf(topics: Readonly<Record<string, number>>) {
   );
 }
 
-/** -1 while it is looked up. */
-export function positionOf(consumer: Consumer, place: Place): number {
-  try {
-    return consumer.position(place);
-  } catch {
-    return -1;
-  }
+export function loggedRecordOf({ topic, partition, offset, timestamp, key, value }: ConsumerRecord): LoggedRecord {
+  return { topic, partition, offset, timestamp, key: key?.toString() ?? null, value: value?.toString() ?? '' };
 }

@@ -25,10 +25,10 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = { billing: ['orders'
 /** The interval at which committed offsets are copied. */
 const REFRESH = ['--set', 'refresh.interval.ms=1000'];
 const JOBS = 200;
-/** The time from sending the last job to the failover, in addition to the load phase. */
-const JOB_DELAY_MS = 60_000;
-/** Longer than offsets.retention.minutes of the sites. */
-const QUIET_MS = 75_000;
+/** The time from sending the last job to the failover on an idle machine, in addition to the load phase. */
+const JOB_DELAY_MS = 30_000;
+const CONTROL_GROUP = 'control';
+const QUIET_PLACE = { topic: 'clicks', partition: 0, offset: 1 };
 
 /** `barnabas mirrors list --json`. */
 interface ListedLink {
@@ -71,8 +71,9 @@ export class Drill {
 
   async run(): Promise<void> {
     await this.#loseTheFirst();
-    await this.#failBack();
+    const checkQuietGroup = await this.#failBack();
     await this.#mirrorBothWays();
+    await checkQuietGroup();
   }
 
   async #loseTheFirst(): Promise<void> {
@@ -155,13 +156,15 @@ export class Drill {
       ...differences(here, mirrored),
     ]);
     const offsets = cuts.reduce((sum, { fromOffset, toOffset }) => sum + toOffset - fromOffset, 0);
-    const lost = producers.sent.filter(({ value }) => !mirrored.some((record) => record.value === value)).length;
+    const kept = new Set(mirrored.map(({ value }) => value));
+    const lost = producers.sent.filter(({ value }) => !kept.has(value)).length;
     this.#recordCheck(
       `${lost} of ${producers.sent.length} acknowledged records were lost with the first cluster, in ${offsets} offsets that are reported as cut off`,
       checkTruncations(old, mirrored, cuts),
     );
-    await this.#checkReads(east, positions, eastMembers);
     await this.#checkJobs(worker, jobs, done);
+    // Last, because the offsets of the groups begin to expire when their members stop.
+    await this.#checkReads(east, positions, eastMembers);
   }
 
   /** A queue whose state is mirrored before the cluster is lost. Some of its jobs are due only afterwards. */
@@ -171,8 +174,10 @@ export class Drill {
     const jobs = await sendJobs(west, JOBS, seconds * 1_000 + JOB_DELAY_MS);
     const hard = new Set(jobs.filter(({ isHard }) => isHard).map(({ value }) => value));
     const worker = new Worker(west, (value) => hard.has(value));
-    const due = jobs.filter(({ dueMs }) => dueMs === 0).length;
-    await waitFor('each job was tried', async () => worker.deliveries.length >= due);
+    await waitFor('each job was tried', () => {
+      const tried = new Set(worker.deliveries.map(({ value }) => value));
+      return jobs.every(({ value, dueMs }) => dueMs > 0 || tried.has(value));
+    });
     await worker.stop();
     const quietSince = performance.now();
     await waitFor('the state of the queue is copied', async () => {
@@ -195,8 +200,8 @@ export class Drill {
     );
   }
 
-  /** Both clusters are running, so no record may be lost or read twice. */
-  async #failBack(): Promise<void> {
+  /** Both clusters are running, so no record may be lost or read twice. Returns the check of the quiet group. */
+  async #failBack(): Promise<() => Promise<void>> {
     const { west, east, seconds, step } = this.options;
     step('fail over to the first cluster, as planned');
     await this.#untilEqual(west, 'to-east');
@@ -217,7 +222,7 @@ export class Drill {
     const producers = this.#producers(west);
     const members = this.#members(west);
     await east.run(documentedCommand('mirrors reverse to-west'));
-    await sleep(seconds * 1_000);
+    const [checkQuietGroup] = await Promise.all([this.#startQuietGroup(), sleep(seconds * 1_000)]);
     await producers.stop();
     await this.#untilEqual(east, 'to-west');
     const [mirrored, here] = await Promise.all([
@@ -229,6 +234,7 @@ export class Drill {
       ...differences(here, mirrored),
     ]);
     await this.#checkReads(west, positions, members);
+    return checkQuietGroup;
   }
 
   async #mirrorBothWays(): Promise<void> {
@@ -241,7 +247,7 @@ export class Drill {
     await east.run([...documentedCommand('mirrors create from-west', this.#names), ...only]);
     await west.run([...documentedCommand('mirrors create from-east', this.#names), ...only]);
     const producers = [west, east].map((site) => this.#producers(site, topics));
-    await sleep(2_000);
+    await waitFor('both clusters have records', () => producers.every(({ sent }) => sent.length >= 100));
     await Promise.all(producers.map((producer) => producer.stop()));
     await Promise.all([this.#untilEqual(east, 'from-west'), this.#untilEqual(west, 'from-east')]);
     for (const [from, to, mirror] of [
@@ -255,7 +261,6 @@ export class Drill {
         ...differences(copy, source),
       ]);
     }
-    await this.#keepQuietGroup();
     const names = await Promise.all([west, east].map((site) => site.json<{ name: string }[]>(['topics', 'list'])));
     const round = names.flat().filter(({ name }) => /^(east|west)\.(east|west)\./.test(name));
     this.#recordCheck(
@@ -269,29 +274,39 @@ export class Drill {
     await west.run(['mirrors', 'delete', 'to-itself']);
   }
 
-  /** A group that is active at the source outlives the mirror's offset retention, and is deleted with the original. */
-  async #keepQuietGroup(): Promise<void> {
+  /**
+   * A group that is active at the source outlives the mirror's offset retention, and is deleted with the original. Returns
+   * the check, so that other steps can run while the retention passes.
+   */
+  async #startQuietGroup(): Promise<() => Promise<void>> {
     const { west, east, step } = this.options;
-    step('a group is quiet for longer than offsets are kept');
     const client = west.client('quiet');
     const consumer = client.consumer({ groupId: 'quiet', autoOffsetReset: 'earliest', enableAutoCommit: false });
-    consumer.subscribe(['sensors']);
+    consumer.subscribe([QUIET_PLACE.topic]);
     await waitFor('the quiet group reads', async () => (await consumer.poll(200)).length > 0);
-    await consumer.commit();
-    const offsetIn = async (site: Site) => (await site.committed('quiet').catch(() => []))[0]?.offset;
-    const committed = await offsetIn(west);
-    await waitFor('its commit is copied', async () => (await offsetIn(east)) === committed);
-    await sleep(QUIET_MS);
-    const kept = [await offsetIn(west), await offsetIn(east)];
-    const isKept = kept.every((offset) => offset === committed);
-    this.#recordCheck(
-      `the group is at offset ${committed} in both clusters still`,
-      isKept ? [] : [`quiet: ${kept.join()}`],
-    );
-    await consumer.close();
-    await client.admin().deleteGroups(['quiet']);
-    await waitFor('a deleted group goes at the mirror', async () => (await offsetIn(east)) === undefined);
-    await west.closeClient(client);
+    await consumer.commit([QUIET_PLACE]);
+    const offsetIn = async (site: Site, groupId = 'quiet') => (await site.committed(groupId))[0]?.offset;
+    const options = { retryErrors: true, intervalMs: 1_000 };
+    await waitFor('its commit is copied', async () => (await offsetIn(east)) === QUIET_PLACE.offset, options);
+    // This later commit is not mirrored, so its expiry shows that the retention has passed.
+    await east.run(['topics', 'create', 'local', '--partitions', '1'], true);
+    await east
+      .client('control')
+      .admin()
+      .alterGroupOffsets(CONTROL_GROUP, [{ topic: 'local', partition: 0, offset: 0 }]);
+    return async () => {
+      step('a group is quiet for longer than offsets are kept');
+      await waitFor('an offset expires', async () => (await offsetIn(east, CONTROL_GROUP)) === undefined, options);
+      const kept = [await offsetIn(west), await offsetIn(east)];
+      this.#recordCheck(
+        'the group still has its offset in both clusters',
+        kept.every((offset) => offset === QUIET_PLACE.offset) ? [] : [`quiet: ${kept.join()}`],
+      );
+      await consumer.close();
+      await client.admin().deleteGroups(['quiet']);
+      await waitFor('a deleted group goes at the mirror', async () => (await offsetIn(east)) === undefined, options);
+      await west.closeClient(client);
+    };
   }
 
   /** Reversing the wrong cluster fails with an explanation, and changes nothing. */
@@ -322,18 +337,14 @@ export class Drill {
     const log = await site.dump(TOPICS, 'read_committed');
     for (const member of members) {
       const due = log.filter(({ topic }) => GROUPS[member.groupId]?.includes(topic));
-      const last = new Set(
-        due.filter(
-          ({ topic, partition, offset }) =>
-            !due.some(
-              (candidate) =>
-                candidate.topic === topic && candidate.partition === partition && candidate.offset > offset,
-            ),
-        ),
-      );
-      await waitFor(`group ${member.groupId} reads to the end`, async () => {
+      // This process also carries the clusters' traffic, so nothing here may take quadratic time.
+      const last = [...new Map(due.map(({ topic, partition, value }) => [`${topic}-${partition}`, value])).values()];
+      const missing = (): string[] => {
         if (member.fault !== undefined) throw new Error(`group ${member.groupId} has failed: ${String(member.fault)}`);
-        return [...last].every(({ value }) => member.reads.some((read) => read.value === value));
+        return last.filter((value) => !member.reads.some((read) => read.value === value));
+      };
+      await waitFor(`group ${member.groupId} reads to the end`, () => missing().length === 0, {
+        progress: () => member.reads.length,
       });
       await member.stop();
       this.#recordCheck(

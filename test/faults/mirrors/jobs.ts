@@ -4,10 +4,10 @@ import type { Delivery, Job } from './checker.js';
 import type { Site } from './datacenter.js';
 
 export const QUEUE = 'jobs';
-/** One job in this many is delayed, and the job after it fails on its first delivery. */
+/** One job in this many is delayed, and the job after it fails in the first cluster. */
 const SPECIAL = 10;
-/** Longer than the drill: what has failed in the first cluster is not tried again there. */
-const RETRY_MS = 60_000;
+/** Long enough that a failed job does not reach its delivery limit in the first cluster. */
+const RETRY_MS = 30_000;
 
 /** `delayMs` applies to the delayed jobs. */
 export async function sendJobs(site: Site, count: number, delayMs: number): Promise<readonly Job[]> {

@@ -1,8 +1,9 @@
 /** Producers and groups that run at one site until stopped, and their observations. */
 import type { BarnabasClient, Consumer } from '@barnabas/client';
 import { Pace } from '../chaos/pace.js';
+import { positionOf } from '../../support/read-log.js';
 import type { Acknowledged, Commit, LoggedRecord } from './checker.js';
-import { placesOf, positionOf } from './datacenter.js';
+import { loggedRecordOf, placesOf } from './datacenter.js';
 import type { Site } from './datacenter.js';
 
 /** Records per transaction. Every fourth transaction is aborted. */
@@ -40,8 +41,8 @@ export class Producers {
   /** Abandons the pending sends, because their cluster is gone. */
   async abandon(): Promise<void> {
     for (const pacer of this.#paces) pacer.stop();
+    // Does not wait for the work, whose transaction retries until max.block.ms.
     await this.options.site.closeClient(this.#client, 0);
-    await this.#work;
   }
 
   async #stream(): Promise<void> {
@@ -131,16 +132,7 @@ export class Member {
   async #read(): Promise<void> {
     while (!this.#isStopping) {
       const records = await this.#consumer.poll(200);
-      for (const { topic, partition, offset, timestamp, key, value } of records) {
-        this.reads.push({
-          topic,
-          partition,
-          offset,
-          timestamp,
-          key: key?.toString() ?? null,
-          value: value?.toString() ?? '',
-        });
-      }
+      for (const record of records) this.reads.push(loggedRecordOf(record));
       if (records.length === 0) continue;
       const offsets = this.#consumer
         .assignment()
