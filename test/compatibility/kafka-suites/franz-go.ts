@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { repository } from '../../support/node-process.js';
+import { NO_BROKER_TIMEOUTS } from '../../support/short-timeouts.js';
 import { copyModule, runGoTests, testsIn } from './go-tests.js';
 import type { Suite } from './suite.js';
 
@@ -16,6 +17,11 @@ const RECORDS = 6_000;
 /** A test that hangs ends the run, and is reported. */
 const LIMIT = '40m';
 
+/**
+ * The tests allow ten seconds for a response or a flush. TestGroupETL and TestTxnEtl open hundreds of connections, which
+ * on a busy machine delay the responses to any test beside them for longer than that.
+ */
+const ONE_AT_A_TIME = ['-test.parallel', '1'];
 const sources = path.join(folder, 'sources/pkg/kgo');
 
 function install(): void {
@@ -26,13 +32,20 @@ function install(): void {
 
 export const franzGo: Suite = {
   install,
+  // A process for each broker, so that they share neither one event loop nor one process's share of a busy machine.
+  layout: async () => ({ canKill: true }),
+  config: NO_BROKER_TIMEOUTS,
   run: ({ kafka, directory, only }) => {
     const tests = FILES.flatMap((file) => testsIn(path.join(sources, `${file}_test.go`)));
-    return runGoTests(program, ['-test.run', only ?? `^(${tests.join('|')})$`, '-test.timeout', LIMIT], {
-      cwd: sources,
-      env: { KGO_TEST_RECORDS: `${RECORDS}`, KGO_LOG_LEVEL: 'none', ...process.env, KGO_SEEDS: kafka },
-      log: path.join(directory, 'franz-go.outcomes'),
-    });
+    return runGoTests(
+      program,
+      ['-test.run', only ?? `^(${tests.join('|')})$`, '-test.timeout', LIMIT, ...ONE_AT_A_TIME],
+      {
+        cwd: sources,
+        env: { KGO_TEST_RECORDS: `${RECORDS}`, KGO_LOG_LEVEL: 'none', ...process.env, KGO_SEEDS: kafka },
+        log: path.join(directory, 'franz-go.outcomes'),
+      },
+    );
   },
   differences: [
     {
