@@ -7,11 +7,11 @@ import { classPath, kafkajs } from '../../bench/kafka/external-dependencies.js';
 import { runClient } from '../../bench/kafka/processes.js';
 import { NodeProcess, program } from '../../support/node-process.js';
 import { reservePorts } from '../../support/ports.js';
+import { isMetInTime } from '../../support/until.js';
 
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'];
 const RECORDS_PER_CODEC = 2_000;
 const PASSWORD = 'let me in';
-const LIMIT_MS = 60_000;
 
 interface Message {
   readonly partition: number;
@@ -215,18 +215,21 @@ export class Move {
       return isLevel && links.every(({ problems }) => problems.length === 0);
     });
     this.#step('the mirrors have everything');
-    // Committed offsets are copied at the next refresh.
-    await sleep(6_000);
+    const levelAt = performance.now();
+    await this.#until('newer committed offsets', ({ links }, askedAt) =>
+      links.every(({ commitsAgeMs = Infinity }) => askedAt - commitsAgeMs > levelAt),
+    );
   }
 
-  async #until(what: string, condition: (described: Described) => boolean): Promise<void> {
-    const deadline = performance.now() + LIMIT_MS;
-    for (;;) {
-      const described = await this.#barnabas('mirrors', 'describe', '--json');
-      if (condition(JSON.parse(described) as Described)) return;
-      if (performance.now() > deadline) throw new Error(`${LIMIT_MS / 1000} s without ${what}: ${described}`);
-      await sleep(500);
-    }
+  async #until(what: string, condition: (described: Described, askedAt: number) => boolean): Promise<void> {
+    let described = '';
+    const isMet = async (): Promise<boolean> => {
+      const askedAt = performance.now();
+      described = await this.#barnabas('mirrors', 'describe', '--json');
+      return condition(JSON.parse(described) as Described, askedAt);
+    };
+    if (!(await isMetInTime(isMet, { intervalMs: 500 })))
+      throw new Error(`Timed out waiting for ${what}: ${described}`);
   }
 
   /** Reads with Kafka's console consumer and with ours, in the same format. */
@@ -306,7 +309,7 @@ interface PrintedRecord {
 }
 
 interface Described {
-  readonly links: readonly { readonly problems: readonly string[] }[];
+  readonly links: readonly { readonly problems: readonly string[]; readonly commitsAgeMs?: number }[];
   readonly topics: readonly {
     readonly topic: string;
     readonly partitions: readonly { readonly progress?: { readonly lag: number } }[];

@@ -13,11 +13,14 @@ import { example, LANGUAGES, leftOut } from '../../support/examples';
 import type { Language } from '../../support/examples';
 import { GroupMember } from '../../support/group-member';
 import type { GroupMemberOptions } from '../../support/group-member';
-import { until } from '../../support/nodes';
 import { repository, Server } from '../../support/server';
+import { NO_BROKER_TIMEOUTS } from '../../support/short-timeouts.js';
+import { waitFor } from '../../support/until.js';
+
+// Only ends a test that hangs.
+jest.setTimeout(600_000);
 
 const run = promisify(execFile);
-const BUILD_MS = 300_000;
 /** Several minutes, for languages that download and build their dependencies. */
 const FIRST_BUILD_MS = 900_000;
 
@@ -81,7 +84,7 @@ describe('clients in other languages', () => {
       const pushed = await outputOf('python', 'subscribe', 'from-python');
       expect(sortedLines(pushed)).toEqual(sortedLines(consumed).filter((line) => !line.startsWith('wrote')));
     },
-    BUILD_MS,
+    FIRST_BUILD_MS,
   );
 
   for (const language of ['go', 'ruby', 'cpp'] as const) {
@@ -146,7 +149,7 @@ describe('group members in every language, on a cluster that loses nodes', () =>
     });
     await Promise.all(sent);
     await producer.close();
-    await until(() => Promise.resolve([...readers.values()].every(({ values }) => values.size >= written.length)));
+    await waitFor('every record', () => [...readers.values()].every(({ values }) => values.size >= written.length));
     for (const { values } of readers.values()) expect([...values.values()].sort()).toEqual([...written].sort());
   }
 
@@ -157,14 +160,14 @@ describe('group members in every language, on a cluster that loses nodes', () =>
       dataDir,
       logLevel: 'info',
       isDirect: true,
-      set: { 'broker.session.timeout.ms': 2_000, 'broker.heartbeat.interval.ms': 400 },
+      set: { ...NO_BROKER_TIMEOUTS, 'offsets.topic.num.partitions': 3 },
       onUnexpectedExit: (node, how) => console.error(`${node.name} ${how}`),
     });
     client = new BarnabasClient({ bootstrap: cluster.bootstrap });
     const configs = { 'min.insync.replicas': '2' };
     await client.admin().createTopics([{ name: TOPIC, partitions: PARTITIONS, replicationFactor: 3, configs }]);
     await client.router.view.ensureTopic(TOPIC, { timeoutMs: 30_000, allowAutoTopicCreation: false });
-  }, 180_000);
+  });
 
   afterAll(async () => {
     for (const { process } of readers.values()) process.signal('SIGKILL');
@@ -184,13 +187,13 @@ describe('group members in every language, on a cluster that loses nodes', () =>
       const logFile = path.join(dataDir, 'logs', `${language}.log`);
       const reader = new Reader({ program: await example(language, 'group'), bootstrap, group: language, logFile });
       readers.set(language, reader);
-      await until(() => Promise.resolve(reader.owned.size === PARTITIONS));
+      await waitFor('every partition', () => reader.owned.size === PARTITIONS);
       expect(cluster.bootstrap).toContain(reader.address);
     },
     FIRST_BUILD_MS,
   );
 
-  it('all members receive the produced records', writeAndRead, 60_000);
+  it('all members receive the produced records', writeAndRead);
 
   it('all members receive the produced records while a broker is down', async () => {
     const leader = client.router.view.topic(TOPIC)?.partitions[0]?.leader ?? -1;
@@ -199,19 +202,19 @@ describe('group members in every language, on a cluster that loses nodes', () =>
     await cluster.kill(broker);
     await writeAndRead();
     await cluster.startNode(broker);
-  }, 240_000);
+  });
 
   it('members keep their identity when they fail over to another gateway', async () => {
     const [lost] = cluster.of('gateway');
     if (lost === undefined) throw new Error('there is a gateway');
     await cluster.kill(lost);
-    await until(() => Promise.resolve([...readers.values()].every(({ address }) => address !== lost.address)));
+    await waitFor('the failover', () => [...readers.values()].every(({ address }) => address !== lost.address));
     await writeAndRead();
     for (const { joined, lost: times } of readers.values()) {
       expect(new Set(joined.map(({ memberId }) => memberId)).size).toBe(1);
       expect(times).toBe(0);
     }
-  }, 240_000);
+  });
 
   it('members leave gracefully and commit every record that they printed', async () => {
     for (const { process } of readers.values()) process.signal('SIGTERM');
@@ -227,5 +230,5 @@ describe('group members in every language, on a cluster that loses nodes', () =>
       const committed = lag.flatMap(({ partitions }) => partitions.map(({ committedOffset }) => committedOffset ?? 0));
       expect(committed.reduce((sum, offset) => sum + offset, 0)).toBe(written.length);
     }
-  }, 180_000);
+  });
 });

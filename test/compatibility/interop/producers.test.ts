@@ -12,7 +12,7 @@ import { appendBatch, compressedBatch } from '../../support/compressed-record.js
 import { example, leftOut } from '../../support/examples.js';
 import { reservePort } from '../../support/ports.js';
 import { Server } from '../../support/server.js';
-import { until } from '../../support/until.js';
+import { waitFor } from '../../support/until.js';
 
 const BUILD_MS = 900_000;
 /** More than one batch. */
@@ -44,7 +44,7 @@ for (const language of ['java', 'rust'] as const) {
         });
         writer.stdin.end(LINES.join('\n'));
         expect(await once(writer, 'exit')).toEqual([0, null]);
-        await until(() => seen.length > LINES.length);
+        await waitFor('every line', () => seen.length > LINES.length);
         expect(seen).toEqual(['large', ...LINES.map((line) => line.trim())]);
       } finally {
         member.kill('SIGKILL');

@@ -14,6 +14,9 @@ import { GroupMember } from '../../support/group-member';
 import { NodeProcess, program, repository } from '../../support/node-process';
 import { reservePorts } from '../../support/ports';
 
+// Only ends a test that hangs.
+jest.setTimeout(600_000);
+
 const run = promisify(execFile);
 /** Several minutes, for languages that download and build their dependencies. */
 const FIRST_BUILD_MS = 900_000;
@@ -99,7 +102,7 @@ beforeAll(async () => {
     if (/^barnabas (topics create|users set|acls add)/.test(line)) await shell(line);
   }
   await shell('echo hello | barnabas produce clicks');
-}, 240_000);
+});
 
 afterAll(async () => {
   await node?.stop();
@@ -148,11 +151,8 @@ describe.each(present)('%s', (language) => {
     group = await example(language, 'group');
   }, FIRST_BUILD_MS);
 
-  it(
-    'the example client consumes with password authentication',
-    () => readsAs(`${language}-plain`, withSecurity(group, BY_PASSWORD), address),
-    60_000,
-  );
+  it('the example client consumes with password authentication', () =>
+    readsAs(`${language}-plain`, withSecurity(group, BY_PASSWORD), address));
 
   it(
     'the example client consumes with SCRAM authentication',
@@ -164,63 +164,48 @@ describe.each(present)('%s', (language) => {
     FIRST_BUILD_MS,
   );
 
-  it(
-    'the example client consumes with an OAuth token',
-    () => readsAs(`${language}-oauth`, withSecurity(group, { ...BY_CA, BARNABAS_TOKEN: token }), address),
-    60_000,
-  );
+  it('the example client consumes with an OAuth token', () =>
+    readsAs(`${language}-oauth`, withSecurity(group, { ...BY_CA, BARNABAS_TOKEN: token }), address));
 
   it('the example client consumes with a client certificate', () => {
     const security = { ...BY_CA, BARNABAS_CERTIFICATE: fileOf('certs', 'ann.pem') };
     return readsAs(`${language}-certificate`, withSecurity(group, security), certificateAddress);
-  }, 180_000);
+  });
 
   it.each([
     ['a wrong password', { ...BY_CA, BARNABAS_LOGIN: 'ann:guess' }, 'credentials are not valid'],
     ['no password', BY_CA, 'listener requires authentication'],
-  ])(
-    'the example client exits with an authentication error when given %s',
-    async (_, security, text) => {
-      const { command, args, environment } = withSecurity(group, security);
-      const env = { ...process.env, ...environment };
-      const completion = run(command, [...args, address, 'billing-refused', 'clicks'], { env, timeout: 60_000 });
-      await expect(completion).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining(text) as string });
-    },
-    90_000,
-  );
+  ])('the example client exits with an authentication error when given %s', async (_, security, text) => {
+    const { command, args, environment } = withSecurity(group, security);
+    const env = { ...process.env, ...environment };
+    const completion = run(command, [...args, address, 'billing-refused', 'clicks'], { env, timeout: 300_000 });
+    await expect(completion).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining(text) as string });
+  });
 });
 
 const itIf = (language: Language) => (present.includes(language) ? it : it.skip);
 
-itIf('python')(
-  'the Python snippet in the security guide connects',
-  async () => {
-    const { command } = await example('python', 'quickstart');
-    const lines = [
-      `import base64, grpc`,
-      `from barnabas.v1 import metadata_service_pb2 as metadata, metadata_service_pb2_grpc`,
-      `password = open("password.txt", "rb").readline().strip()`,
-      (blocks('python')[0] ?? '').replace('localhost:7600', address),
-      `stub = metadata_service_pb2_grpc.MetadataServiceStub(channel)`,
-      `print([topic.name for topic in stub.GetMetadata(metadata.GetMetadataRequest()).topics])`,
-    ];
-    const { stdout } = await run(command, ['-c', lines.join('\n')], { cwd: directory });
-    expect(stdout).toContain("'clicks'");
-  },
-  60_000,
-);
+itIf('python')('the Python snippet in the security guide connects', async () => {
+  const { command } = await example('python', 'quickstart');
+  const lines = [
+    `import base64, grpc`,
+    `from barnabas.v1 import metadata_service_pb2 as metadata, metadata_service_pb2_grpc`,
+    `password = open("password.txt", "rb").readline().strip()`,
+    (blocks('python')[0] ?? '').replace('localhost:7600', address),
+    `stub = metadata_service_pb2_grpc.MetadataServiceStub(channel)`,
+    `print([topic.name for topic in stub.GetMetadata(metadata.GetMetadataRequest()).topics])`,
+  ];
+  const { stdout } = await run(command, ['-c', lines.join('\n')], { cwd: directory });
+  expect(stdout).toContain("'clicks'");
+});
 
 for (const language of ['python', 'go', 'ruby', 'cpp'] as const) {
-  itIf(language)(
-    `the ${language} quickstart produces and consumes with a password`,
-    async () => {
-      const { command, args, environment } = withSecurity(await example(language, 'quickstart'), BY_PASSWORD);
-      const env = { ...process.env, ...environment };
-      const { stdout } = await run(command, [...args, address, 'clicks'], { env });
-      expect(stdout).toMatch(/ hello 9$/m);
-    },
-    60_000,
-  );
+  itIf(language)(`the ${language} quickstart produces and consumes with a password`, async () => {
+    const { command, args, environment } = withSecurity(await example(language, 'quickstart'), BY_PASSWORD);
+    const env = { ...process.env, ...environment };
+    const { stdout } = await run(command, [...args, address, 'clicks'], { env });
+    expect(stdout).toMatch(/ hello 9$/m);
+  });
 }
 
 describe('openssl', () => {

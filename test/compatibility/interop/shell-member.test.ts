@@ -7,6 +7,9 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { repository } from '../../support/server';
 
+// Only ends a test that hangs.
+jest.setTimeout(600_000);
+
 const script = path.join(repository, 'examples', 'clients', 'shell', 'group.sh');
 
 /**

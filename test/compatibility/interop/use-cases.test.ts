@@ -11,7 +11,11 @@ import { describeQueue } from '../../../examples/messaging/page';
 import { remoteBank, serveAddresses } from '../../../examples/messaging/remote-services';
 import { Shop } from '../../../examples/messaging/shop';
 import { example } from '../../support/examples';
-import { Nodes, until } from '../../support/nodes';
+import { Nodes } from '../../support/nodes';
+import { waitFor } from '../../support/until.js';
+
+// Only ends a test that hangs.
+jest.setTimeout(600_000);
 
 const BUILD_MS = 600_000;
 const nodes = new Nodes();
@@ -24,12 +28,12 @@ beforeAll(async () => {
   const config = { 'share.coordinator.state.topic.num.partitions': 1, 'offsets.topic.num.partitions': 1 };
   const node = await nodes.start({ name: 'one', config });
   [bootstrap, client] = [node.bootstrap ?? '', nodes.client(node)];
-}, 180_000);
+});
 
 afterAll(async () => {
   for (const child of children) child.kill('SIGKILL');
   await nodes.close();
-}, 180_000);
+});
 
 /** Returns a function that stops the services and checks that they exit cleanly. */
 async function startServices(python: string, go: string): Promise<() => Promise<void>> {
@@ -56,7 +60,10 @@ test(
     shop.work({ ships: false });
     await shop.order({ id: 'order-1', customer: 'ann', amount: 30, card: 'good' });
     await shop.order({ id: 'order-2', customer: 'bob', amount: 12, card: 'stolen' });
-    await until(async () => output.length >= 3 && (await describeQueue(client, 'payments')).deadLetters === 1);
+    await waitFor(
+      'both orders',
+      async () => output.length >= 3 && (await describeQueue(client, 'payments')).deadLetters === 1,
+    );
     await stop();
     expect(output.toSorted()).toEqual([
       'order-1: approved (Python)',
@@ -84,11 +91,13 @@ test(
         () => true,
         (error: Error) => (error instanceof ValidationError ? false : Promise.reject(error)),
       );
-    await until(() => inPython('first'));
+    await waitFor('the first pick', () => inPython('first'));
     const orders = ['a', 'b', 'c', 'd', 'e', 'f'];
-    await Promise.all(orders.map((order, index) => until(() => (index % 2 === 0 ? inPython : inTypeScript)(order))));
+    await Promise.all(
+      orders.map((order, index) => waitFor('a pick', () => (index % 2 === 0 ? inPython : inTypeScript)(order))),
+    );
     expect(await inPython('first')).toBe(true);
-    await until(async () => (await warehouse.load('bolt')).item.quantity === 10);
+    await waitFor('the restocking', async () => (await warehouse.load('bolt')).item.quantity === 10);
     await stop();
 
     let item = NEW_ITEM;

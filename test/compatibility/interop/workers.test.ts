@@ -6,10 +6,13 @@ import os from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { BarnabasClient } from '@barnabas/client';
-import { until } from '../../support/until.js';
+import { waitFor } from '../../support/until.js';
 import { example, leftOut } from '../../support/examples';
 import type { Language } from '../../support/examples';
 import { Server } from '../../support/server';
+
+// Only ends a test that hangs.
+jest.setTimeout(600_000);
 
 /** Several minutes, for languages that download and build their dependencies. */
 const BUILD_MS = 900_000;
@@ -67,14 +70,14 @@ test(
       const [group] = await client.admin().shareGroups().describe(['jobs']);
       return group?.members.length ?? 0;
     };
-    await until(async () => (await members()) >= LANGUAGES.length);
+    await waitFor('every worker', async () => (await members()) >= LANGUAGES.length);
     const values = Array.from({ length: 100 }, (_, index) => `job-${index}`);
     await Promise.all(['bad-1', ...values].map((value) => jobs.send({ value })));
     const depth = async (): Promise<number> => {
       const [group] = await client.admin().shareGroups().describe(['jobs']);
       return group?.partitions.reduce((sum, one) => sum + one.depth, 0) ?? -1;
     };
-    await until(async () => (await depth()) === 0);
+    await waitFor('an empty queue', async () => (await depth()) === 0);
     expect(lines.flat().sort()).toEqual([...values].sort());
     for (const some of lines) expect(some.length).toBeGreaterThan(0);
     expect(await client.admin().shareGroups().redrive('jobs')).toBe(1);

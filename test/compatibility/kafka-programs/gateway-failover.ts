@@ -4,13 +4,13 @@
  */
 import path from 'node:path';
 import { NodeProcess } from '../../support/node-process.js';
-import { reservePorts, until } from '../../support/nodes.js';
+import { reservePorts } from '../../support/nodes.js';
+import { isMetInTime } from '../../support/until.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
 
 const TOPIC = 'lost-gateway';
 const [PARTITIONS, TRANSACTIONS, RECORDS] = [16, 60, 10];
-const LIMIT_MS = 120_000;
 
 export async function loseGateway(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
   const { client, directory } = cluster;
@@ -44,8 +44,9 @@ export async function loseGateway(cluster: Cluster, step: (text: string) => void
     const all = TRANSACTIONS * RECORDS;
     const valuesOf = ({ lines }: JavaProgram) => lines.filter((line) => line.startsWith('='));
     const readBy = (member: JavaProgram): number => new Set(valuesOf(member)).size;
-    const end = performance.now() + LIMIT_MS;
-    await until(async () => members.every((member) => readBy(member) === all) || performance.now() > end);
+    await isMetInTime(() => members.every((member) => readBy(member) === all), {
+      progress: () => members.map(readBy).join(),
+    });
     const failures = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('#')));
     step(`${TOPIC}: the members have read ${members.map((member) => valuesOf(member).length).join(' and ')} records`);
     const short = members

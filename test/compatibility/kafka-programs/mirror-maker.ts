@@ -6,7 +6,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { waitFor } from '../../support/until.js';
+import { isMetInTime, waitFor } from '../../support/until.js';
 import { reservePorts } from '../../support/ports.js';
 import { Cluster } from './cluster.js';
 import { classPathOf, JavaProgram } from './java.js';
@@ -16,7 +16,6 @@ const PARTITIONS = 4;
 const RECORDS = 2_000;
 const BATCH = 50;
 const PAUSE_MS = 500;
-const LIMIT_MS = 300_000;
 /** How long to wait for duplicates to appear. */
 const QUIET_MS = 5_000;
 const [RETENTION, RETENTION_MS] = ['retention.ms', '7200000'];
@@ -133,16 +132,21 @@ const valuesOf = (all: readonly Copied[]): string => all.map(({ value }) => valu
 async function read({ client }: Cluster, topic: string): Promise<readonly (readonly Copied[])[]> {
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
   const found: Copied[][] = topicPartitionsOf(topic).map(() => []);
-  const end = () => void consumer.close();
-  let timer = setTimeout(end, LIMIT_MS);
   await consumer.assign(topicPartitionsOf(topic).map((place) => ({ ...place, position: 'earliest' as const })));
-  for await (const { partition, offset, value } of consumer) {
-    found[partition]?.push({ offset, value: value?.toString() ?? '' });
-    if (found.flat().length < RECORDS) continue;
-    clearTimeout(timer);
-    timer = setTimeout(end, QUIET_MS);
-  }
-  clearTimeout(timer);
+  const count = (): number => found.flat().length;
+  const poll = async (timeoutMs: number): Promise<number> => {
+    const records = await consumer.poll(timeoutMs);
+    for (const { partition, offset, value } of records)
+      found[partition]?.push({ offset, value: value?.toString() ?? '' });
+    return records.length;
+  };
+  const hasAll = await isMetInTime(() => poll(200).then(() => count() >= RECORDS), {
+    timeoutMs: 300_000,
+    intervalMs: 0,
+    progress: count,
+  });
+  while (hasAll && (await poll(QUIET_MS)) > 0);
+  await consumer.close();
   return found;
 }
 

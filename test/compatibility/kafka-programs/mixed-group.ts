@@ -5,6 +5,9 @@
  */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { checkDelivery } from '../../support/delivery.js';
+import { readLog } from '../../support/read-log.js';
+import { isMetInTime } from '../../support/until.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram, runTool } from './java.js';
 
@@ -13,7 +16,6 @@ const PARTITIONS = 8;
 const RECORDS = 2_000;
 const BATCH = 40;
 const PAUSE_MS = 400;
-const LIMIT_MS = 90_000;
 const ASSIGNED = /^\+crowded-/;
 
 export async function joinTogether(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
@@ -65,12 +67,10 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
       const all = new Set([...values.map((line) => line.slice(1)), ...read]);
       return Array.from({ length: RECORDS }, (_, index) => `${index}`).filter((value) => !all.has(value));
     };
-    const end = performance.now() + LIMIT_MS;
-    while (missingRecords().length > 0 && performance.now() < end) await sleep(200);
+    const stored = async () => (await readLog(cluster.client, TOPIC)).map(({ value }) => String(value));
+    const problems = await checkDelivery({ receiver: GROUP, missing: missingRecords, stored });
     const failures = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('#')));
-    const lost = missingRecords();
-    const problems = failures.map((line) => `${GROUP}: a member has ended: ${line}`);
-    if (lost.length > 0) problems.push(`${GROUP}: no member has read ${lost.length} records, such as ${lost[0]}`);
+    problems.push(...failures.map((line) => `${GROUP}: a member has ended: ${line}`));
     return problems.length > 0 ? problems : await lagOf(cluster);
   } finally {
     await ownConsumer.close();
@@ -82,11 +82,10 @@ export async function joinTogether(cluster: Cluster, step: (text: string) => voi
 /** Checks the output of Kafka's group tool once every member, including the auto-committing ones, has caught up. */
 async function lagOf({ kafka }: Cluster): Promise<readonly string[]> {
   const tool = 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand';
-  const end = performance.now() + LIMIT_MS;
-  for (;;) {
-    const { out } = await runTool(tool, '--bootstrap-server', kafka, '--describe', '--group', GROUP);
-    const ends = out.match(new RegExp(`^${GROUP} +${TOPIC} +\\d+ +(\\d+) +\\1 +0 +\\S{6,}`, 'gm')) ?? [];
-    if (ends.length === PARTITIONS) return [];
-    if (performance.now() > end) return [`${GROUP}: these commits do not reach the end:\n${out}`];
-  }
+  let out = '';
+  const isCommitted = await isMetInTime(async () => {
+    ({ out } = await runTool(tool, '--bootstrap-server', kafka, '--describe', '--group', GROUP));
+    return out.match(new RegExp(`^${GROUP} +${TOPIC} +\\d+ +(\\d+) +\\1 +0 +\\S{6,}`, 'gm'))?.length === PARTITIONS;
+  });
+  return isCommitted ? [] : [`${GROUP}: these commits do not reach the end:\n${out}`];
 }

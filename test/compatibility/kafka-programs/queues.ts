@@ -6,14 +6,16 @@
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SHARE_GROUP_STATE_TOPIC } from '@barnabas/protocol';
+import { checkDelivery } from '../../support/delivery.js';
+import { readLog } from '../../support/read-log.js';
+import { isMetInTime } from '../../support/until.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
 
 const QUEUE = 'chores';
 const RECORDS = 1_000;
 const BATCH = 50;
-const PAUSE_MS = 400;
-const LIMIT_MS = 90_000;
+const PAUSE_MS = 100;
 const SPECIAL = ['reject', 'release', 'renew'];
 
 export async function workTogether(cluster: Cluster, step: (text: string) => void): Promise<readonly string[]> {
@@ -50,13 +52,14 @@ export async function workTogether(cluster: Cluster, step: (text: string) => voi
       const [group] = await client.admin().shareGroups().describe([QUEUE]);
       return group?.partitions.reduce((sum, { depth }) => sum + Math.max(0, depth), 0) ?? -1;
     };
-    const end = performance.now() + LIMIT_MS;
-    while ((missingRecords().length > 0 || (await left()) !== 0) && performance.now() < end) await sleep(500);
+    const stored = async () => (await readLog(client, QUEUE)).map(({ value }) => String(value));
+    const problems = await checkDelivery({ receiver: 'the consumers', missing: missingRecords, stored });
+    let depth = -1;
+    const isEmpty = async () => (depth = await left()) === 0;
+    if (!(await isMetInTime(isEmpty, { retryErrors: true, progress: () => depth })))
+      problems.push(`${depth} records are left`);
     await worker.close();
-    const problems = programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('#')));
-    const [lost, depth] = [missingRecords(), await left()];
-    if (lost.length > 0) problems.push(`no consumer received ${lost.length} records, such as ${lost[0]}`);
-    if (depth !== 0) problems.push(`${depth} records are left`);
+    problems.push(...programs.flatMap(({ lines }) => lines.filter((line) => line.startsWith('#'))));
     return problems.map((problem) => `${QUEUE}: ${problem}`);
   } finally {
     await queue.close();

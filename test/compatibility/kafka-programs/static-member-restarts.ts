@@ -4,7 +4,7 @@
  */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { until } from '../../support/nodes.js';
+import { waitFor } from '../../support/until.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
 
@@ -18,13 +18,18 @@ export async function restartMembers(cluster: Cluster, step: (text: string) => v
   const { client, directory, kafka } = cluster;
   await client.admin().createTopics([{ name: TOPIC, partitions: PARTITIONS }]);
   const begin = (name: string): JavaProgram => {
-    const config = ['group.protocol=classic', `group.instance.id=${name}`, 'heartbeat.interval.ms=200'];
+    const config = [
+      'group.protocol=classic',
+      `group.instance.id=${name}`,
+      'heartbeat.interval.ms=200',
+      'session.timeout.ms=600000',
+    ];
     return new JavaProgram('Member', [kafka, GROUP, TOPIC, ...config], path.join(directory, `${name}.log`));
   };
   const programs = new Map(NAMES.map((name) => [name, begin(name)]));
   try {
     const isEven = async () => [...programs.values()].every(({ lines }) => sharesOf(lines).length === 2);
-    await until(isEven);
+    await waitFor('an even assignment', isEven);
     step(`${GROUP}: each member has its share`);
     const problems: string[] = [];
     for (const name of NAMES) {

@@ -5,6 +5,7 @@
  */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isMetInTime } from '../../support/until.js';
 import type { Cluster } from './cluster.js';
 import { JavaProgram } from './java.js';
 
@@ -13,7 +14,6 @@ const RECORDS = 4_000;
 const EACH = RECORDS / WORDS;
 const BATCH = 40;
 const PAUSE_MS = 100;
-const LIMIT_MS = 90_000;
 const QUIET_MS = 5_000;
 
 /** `protocol`: "streams" for server-side task assignment, or "classic" for client-side assignment. */
@@ -59,28 +59,30 @@ export async function countWords(
   }
 }
 
-/** Returns the errors in the counts, once every word has its final count or the time is up. */
+/** Returns the errors in the counts, once every word has its final count or the output has stalled. */
 async function checkOutput({ client }: Cluster, application: string, isExact: boolean): Promise<readonly string[]> {
   const topic = `${application}-out`;
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
   const counts = new Map<string, number[]>();
   const isDone = (): boolean => counts.size === WORDS && [...counts.values()].every((all) => (all.at(-1) ?? 0) >= EACH);
-  const end = () => void consumer.close();
-  let timer = setTimeout(end, LIMIT_MS);
-  try {
-    await consumer.assign([0, 1, 2, 3].map((partition) => ({ topic, partition, position: 'earliest' as const })));
-    for await (const { key, value } of consumer) {
+  let received = 0;
+  const read = async (timeoutMs: number): Promise<number> => {
+    const records = await consumer.poll(timeoutMs);
+    for (const { key, value } of records) {
       const word = key?.toString() ?? '';
       counts.set(word, [...(counts.get(word) ?? []), Number(value?.toString())]);
-      if (!isDone()) continue;
-      clearTimeout(timer);
-      timer = setTimeout(end, QUIET_MS);
     }
+    received += records.length;
+    return records.length;
+  };
+  try {
+    await consumer.assign([0, 1, 2, 3].map((partition) => ({ topic, partition, position: 'earliest' as const })));
+    const isCounted = await isMetInTime(() => read(200).then(isDone), { intervalMs: 0, progress: () => received });
+    while (isCounted && (await read(QUIET_MS)) > 0);
   } finally {
-    clearTimeout(timer);
     await consumer.close();
   }
-  if (!isDone()) return [`${application}: after ${LIMIT_MS / 1000} s not all words are counted`];
+  if (!isDone()) return [`${application}: the output has stalled before all words were counted`];
   if (!isExact) return [];
   // A record that is processed twice is counted twice.
   return [...counts].flatMap(([word, all]) => {

@@ -7,7 +7,6 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
 import { Client } from 'pg';
@@ -15,6 +14,7 @@ import { reservePort } from '../../support/ports.js';
 import { PostgresServer } from '../../faults/connectors/postgres-server.js';
 import { Server } from '../../support/server.js';
 import { endWith, positive } from '../../support/suite-helpers.js';
+import { isMetInTime } from '../../support/until.js';
 import { checkDataTools } from './data-tools.js';
 import { compareWithPostgres } from './postgres-comparison.js';
 import type { Comparison } from './postgres-comparison.js';
@@ -71,12 +71,13 @@ async function checkTableAcrossKills(directory: string): Promise<readonly string
     const expectedRows = sortRows(
       await rowsOf(client, 'SELECT user, count(*) AS n, sum(ms) AS ms FROM clicks GROUP BY user'),
     );
-    for (const until = Date.now() + 120_000; ; await sleep(500)) {
-      const rows = sortRows(await rowsOf(client, 'SELECT user, n, ms FROM totals'));
-      if (JSON.stringify(rows) === JSON.stringify(expectedRows)) return [];
-      if (Date.now() > until)
-        return [`the materialized table has ${rows[0] ?? 'no rows'}, and should have ${expectedRows[0] ?? 'none'}`];
-    }
+    let rows: readonly string[] = [];
+    const isEqual = async (): Promise<boolean> => {
+      rows = sortRows(await rowsOf(client, 'SELECT user, n, ms FROM totals'));
+      return rows.join() === expectedRows.join();
+    };
+    if (await isMetInTime(isEqual, { intervalMs: 500, progress: () => rows.join() })) return [];
+    return [`the materialized table has ${rows[0] ?? 'no rows'}, and should have ${expectedRows[0] ?? 'none'}`];
   } finally {
     await client.close(1_000);
     await server.stop();

@@ -1,6 +1,9 @@
 /** A client of the old release that runs throughout the upgrade. Each number must be written once and read once. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BarnabasClient } from '@barnabas/client';
+import { checkDelivery } from '../../support/delivery.js';
+import { readLog } from '../../support/read-log.js';
+import { waitForEnd } from '../../support/until.js';
 
 export const TOPIC = 'upgrade';
 export const PARTITIONS = 3;
@@ -30,35 +33,42 @@ export class Load {
     this.#pendingRead = this.#readAll().catch((error: unknown) => void this.errors.push(`read: ${String(error)}`));
   }
 
-  /** Resolves with the problems found, once every written record has been read. */
-  async finish(timeoutMs: number): Promise<readonly string[]> {
+  /** Resolves with the problems found, once every written record has been read. `observer` is of this release. */
+  async finish(observer: BarnabasClient): Promise<readonly string[]> {
     this.#isWriting = false;
     await this.#writing;
-    const deadlineMs = performance.now() + timeoutMs;
-    while (this.#read.length < this.#acknowledged.length && performance.now() < deadlineMs) await sleep(50);
+    const undelivered = await checkDelivery({
+      receiver: 'the old client',
+      missing: () => {
+        const read = new Set(this.#read);
+        return this.#acknowledged.filter((number) => !read.has(number));
+      },
+      stored: async () => (await readLog(observer, TOPIC)).map(({ value }) => Number(String(value))),
+    });
     await this.client.close();
     await this.#pendingRead;
     const read = new Set(this.#read);
-    const missing = this.#acknowledged.filter((number) => !read.has(number));
     return [
       ...this.errors,
-      ...(missing.length > 0 ? [`${missing.length} records were acknowledged and not read, ${missing[0]} first`] : []),
+      ...undelivered,
       ...(read.size < this.#read.length ? [`${this.#read.length - read.size} records were read twice`] : []),
     ];
   }
 
   /** Reads from the start with a new consumer. Rejects unless it finds every record acknowledged so far. */
-  async readAgain(timeoutMs: number): Promise<void> {
+  async readAgain(): Promise<void> {
     const missing = new Set(this.#acknowledged);
     const consumer = this.client.consumer();
     await consumer.assign(FROM_START);
-    const timer = setTimeout(() => void consumer.close(), timeoutMs);
-    for await (const { value } of consumer) {
-      missing.delete(Number(String(value)));
-      if (missing.size === 0) break;
-    }
-    clearTimeout(timer);
-    await consumer.close();
+    const read = async (): Promise<void> => {
+      for await (const { value } of consumer) {
+        missing.delete(Number(String(value)));
+        if (missing.size === 0) return;
+      }
+    };
+    await waitForEnd('every acknowledged record to be read again', read(), { progress: () => missing.size }).finally(
+      () => consumer.close(),
+    );
     if (missing.size > 0) throw new Error(`${missing.size} acknowledged records can no longer be read`);
   }
 

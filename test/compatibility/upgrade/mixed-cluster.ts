@@ -50,7 +50,7 @@ export class MixedCluster {
       const load = new Load(before);
       load.begin();
       await scenario(new MixedCluster(processes, client, load, upgraded, dataDir));
-      problems.push(...(await load.finish(TIMEOUT_MS)));
+      problems.push(...(await load.finish(client)));
       console.log(`${load.acknowledged} records of the old client`);
       await client.close();
       await processes.stopAll();
@@ -114,6 +114,6 @@ export class MixedCluster {
 
   /** Every record that has been acknowledged so far must be readable from the start of the log. */
   verifyStoredRecords(): Promise<void> {
-    return this.load.readAgain(TIMEOUT_MS);
+    return this.load.readAgain();
   }
 }

@@ -5,9 +5,9 @@
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { repository } from '../../support/node-process.js';
+import { isMetInTime } from '../../support/until.js';
 import type { Prometheus } from './prometheus.js';
 import type { DrillCluster } from './drill-cluster.js';
 
@@ -76,16 +76,11 @@ export async function play(
   const runbook = new Runbook(drillCluster, alerts);
   const waitFor = async (what: string, holds: (firing: ReadonlySet<string>) => boolean): Promise<number> => {
     const startMs = performance.now();
-    for (;;) {
-      const firing = await prometheus.firing();
-      const elapsedMs = performance.now() - startMs;
-      if (holds(firing)) return elapsedMs;
-      if (elapsedMs > timeoutMs)
-        throw new Error(
-          `${what} after ${Math.round(elapsedMs / 1_000)} s; firing: ${[...firing].join(', ') || 'none'}`,
-        );
-      await sleep(200);
-    }
+    let firing: ReadonlySet<string> = new Set();
+    const isMet = await isMetInTime(async () => holds((firing = await prometheus.firing())), { timeoutMs });
+    const elapsedMs = performance.now() - startMs;
+    if (isMet) return elapsedMs;
+    throw new Error(`${what} after ${Math.round(elapsedMs / 1_000)} s; firing: ${[...firing].join(', ') || 'none'}`);
   };
   await waitFor('an alert fires before the fault', (firing) => alerts.every((alert) => !firing.has(alert)));
   await drill.inject(drillCluster);

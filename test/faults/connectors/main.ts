@@ -23,6 +23,7 @@ import { SeededRandom } from '@barnabas/common';
 import { Server } from '../../support/server.js';
 import { chosen, endWith, positive } from '../../support/suite-helpers.js';
 import { requireTools } from '../../support/tools.js';
+import { isMetInTime } from '../../support/until.js';
 import { MosquittoServer, RabbitServer } from './brokers.js';
 import { Faults, FAULTS } from './faults.js';
 import { IcebergCatalog, IcebergScenario } from './iceberg.js';
@@ -47,23 +48,12 @@ const SETTINGS = {
 /** How often the remaining differences are printed. */
 const REPORT_INTERVAL_MS = 10_000;
 
-const MAX_SLOWDOWN = 10;
-
-/** The slowdown factor of a loaded machine: runnable processes per CPU. */
-const slowdown = (): number =>
-  Math.min(MAX_SLOWDOWN, Math.max(1, (os.loadavg()[0] ?? 0) / Math.max(1, os.cpus().length)));
-
 /** Returns the scenarios that make no progress within the time limit. */
 async function stalledScenarios(scenarios: readonly Scenario[], timeoutMs: number): Promise<string[]> {
-  const startMs = Date.now();
   const movesOn = async (scenario: Scenario): Promise<string[]> => {
     const before = await scenario.arrived();
-    while (Date.now() - startMs < timeoutMs * slowdown()) {
-      await sleep(250);
-      const now = await scenario.arrived();
-      if (now !== undefined && now !== before) return [];
-    }
-    return [scenario.name];
+    const hasMoved = async () => ![undefined, before].includes(await scenario.arrived());
+    return (await isMetInTime(hasMoved, { timeoutMs })) ? [] : [scenario.name];
   };
   return (await Promise.all(scenarios.map(movesOn))).flat();
 }
@@ -169,10 +159,8 @@ async function main(): Promise<number> {
 
   for (const name of stuck) console.log(`${seconds()} s: ${name}: nothing has arrived for ${values.settle} s or more`);
   let differences: string[] = [];
-  let changedMs = Date.now();
   let nextReportMs = 0;
-  do {
-    await sleep(1_000);
+  const areEqual = async (): Promise<boolean> => {
     const results = await Promise.all(
       scenarios.map(async (scenario) => {
         const difference = await scenario.difference();
@@ -180,15 +168,17 @@ async function main(): Promise<number> {
       }),
     );
     results.push(await poisonRecords.missing());
-    if (JSON.stringify(results.flat()) !== JSON.stringify(differences)) {
-      changedMs = Date.now();
-      if (Date.now() > nextReportMs) {
-        for (const difference of results.flat()) console.log(`${seconds()} s: ${difference}`);
-        nextReportMs = Date.now() + REPORT_INTERVAL_MS;
-      }
+    if (results.flat().join() !== differences.join() && Date.now() > nextReportMs) {
+      for (const difference of results.flat()) console.log(`${seconds()} s: ${difference}`);
+      nextReportMs = Date.now() + REPORT_INTERVAL_MS;
     }
     differences = results.flat();
-  } while (differences.length > 0 && Date.now() - changedMs < settleMs * slowdown());
+    return differences.length === 0;
+  };
+  if (!(await isMetInTime(areEqual, { timeoutMs: settleMs, intervalMs: 1_000, progress: () => differences.join() }))) {
+    differences.push('the ends have stopped changing');
+  }
+
   if (differences.length + stuck.length > 0) {
     for (const difference of differences) console.log(difference);
     for (const name of connectors) console.log(JSON.stringify(await request('GET', `/connectors/${name}/status`)));

@@ -24,6 +24,8 @@ import { Recorder } from '../chaos/recorder.js';
 import { SHORT_TIMES } from '../../support/short-timeouts.js';
 import { tally, formatCounts } from '../chaos/tally.js';
 import { createTopics } from '../chaos/topics.js';
+import { isMetInTime } from '../../support/until.js';
+import { loadClock } from '../../support/load-clock.js';
 import { startPipelineFault, durationOf } from './faults.js';
 import type { PipelineFaultKind } from './faults.js';
 import { checkResults } from './checker.js';
@@ -261,23 +263,18 @@ class Run {
   /** Transactions left open by exiting workers time out and abort, and the committed offsets reach the end. */
   async #allEnded(): Promise<void> {
     const admin = this.#client.admin();
-    const deadlineMs = performance.now() + SETTLE_MS;
-    for (;;) {
-      const openTransactionCount = (
-        await admin.transactions().list({ states: ['Ongoing', 'PrepareCommit', 'PrepareAbort'] })
-      ).length;
+    let [openCount, laggingCount] = [-1, -1];
+    const haveEnded = async (): Promise<boolean> => {
+      openCount = (await admin.transactions().list({ states: ['Ongoing', 'PrepareCommit', 'PrepareAbort'] })).length;
       const [group] = await admin.groupLag([TO]);
-      const laggingCount = group?.partitions.filter(({ lag }) => lag !== 0).length ?? -1;
-      if (openTransactionCount === 0 && laggingCount === 0) return;
-      if (performance.now() > deadlineMs) {
-        this.parts.inputs.problem(
-          `${openTransactionCount} transactions do not end; ${laggingCount} partitions have no offset at their end`,
-        );
-        await this.#printDiagnostics();
-        return;
-      }
-      await sleep(500);
-    }
+      laggingCount = group?.partitions.filter(({ lag }) => lag !== 0).length ?? -1;
+      return openCount === 0 && laggingCount === 0;
+    };
+    if (await isMetInTime(haveEnded, { intervalMs: 500, retryErrors: true })) return;
+    this.parts.inputs.problem(
+      `${openCount} transactions do not end; ${laggingCount} partitions have no offset at their end`,
+    );
+    await this.#printDiagnostics();
   }
 
   async #printDiagnostics(): Promise<void> {
@@ -289,9 +286,9 @@ class Run {
   /** Gives up after a long time without new output. */
   async #until(holds: () => boolean, problem: string, timeoutMs = SETTLE_MS): Promise<void> {
     const { seen } = this.#outputs;
-    let [before, sinceMs, hasDiagnosed] = [seen.size, performance.now(), false];
+    let [before, sinceMs, hasDiagnosed] = [seen.size, loadClock.now(), false];
     for (; !holds(); await sleep(50)) {
-      const nowMs = performance.now();
+      const nowMs = loadClock.now();
       if (seen.size > before) [before, sinceMs, hasDiagnosed] = [seen.size, nowMs, false];
       if (!hasDiagnosed && nowMs - sinceMs > DIAGNOSE_AFTER_MS) {
         console.log(`${this.#clock()} no new output for ${DIAGNOSE_AFTER_MS / 1000} s`);

@@ -10,6 +10,7 @@ import { RandomQueries } from '../../compatibility/sql/random-queries.js';
 import { NodeProcess } from '../../support/node-process.js';
 import { reservePort } from '../../support/ports.js';
 import { framed, outcomeOf, Wire } from '../../support/raw-grpc-client.js';
+import { startTimeout } from '../../support/load-clock.js';
 import type { Checker } from './checkers.js';
 import type { Reading } from './probe.js';
 import { TOPIC } from './samples.js';
@@ -105,15 +106,15 @@ export class ProbedNode {
   /** Returns undefined if the node has exited, or if its event loop is stuck. */
   async read(bug?: Checker): Promise<Reading | undefined> {
     if (this.#probe.destroyed) return undefined;
-    const stuck = setTimeout(() => {
+    const cancelTimeout = startTimeout(120_000, () => {
       this.#isStuck = true;
       this.#probe.destroy();
-    }, 120_000);
+    });
     const reading = await new Promise<Reading | undefined>((resolve) => {
       this.#onReading = resolve;
       this.#probe.write(`${bug ?? ''}\n`);
     });
-    clearTimeout(stuck);
+    cancelTimeout();
     this.cpuMs += reading?.cpuMs ?? 0;
     return reading;
   }
@@ -140,10 +141,10 @@ export class ProbedNode {
     return new Promise((resolve) => {
       const done = (status: Response['status'], chunks: readonly Buffer[] = []): void => {
         resolve({ status, body: Buffer.concat(chunks) });
-        clearTimeout(timer);
+        cancelTimeout();
         connection.destroy();
       };
-      const timer = setTimeout(() => done('pending'), waitMs);
+      const cancelTimeout = startTimeout(waitMs, () => done('pending'));
       const connection = this.#open(request, done);
     });
   }

@@ -28,6 +28,7 @@ import type { Random } from '@barnabas/common';
 import { chosen, endWith, positive } from '../../support/suite-helpers.js';
 import { NodeProcess, program as ownProgram } from '../../support/node-process.js';
 import { requireTools } from '../../support/tools.js';
+import { waitForEnd } from '../../support/until.js';
 import { check, NO_HISTORY } from './checker.js';
 import type { History } from './checker.js';
 import { FILE_SYSTEMS, format, LoopDisk, mountProblem } from './loop-disk.js';
@@ -46,7 +47,6 @@ const SMALL_LIMITS = [
   'log.segment.bytes=1048576',
   'replica.high.watermark.checkpoint.interval.ms=500',
 ];
-const CHECK_TIMEOUT_MS = 180_000;
 /** Log messages that report a loss or an offline partition, even if the workload does not use it. */
 const LOSS_MESSAGE = /offline|damaged|corrupt|Repaired/i;
 
@@ -146,16 +146,11 @@ async function takeCuts(round: Round, count: number): Promise<Cut[]> {
 async function anomaliesOf(round: Round, { image, history }: Cut): Promise<string[]> {
   const copy = `${image}.checked`;
   copyImage(image, copy);
-  const timeout = new AbortController();
   const anomalies = await withNode(round, copy, async (node) => {
     const client = new BarnabasClient({ bootstrap: (await node.ready).bootstrap });
-    const tooSlow = sleep(CHECK_TIMEOUT_MS, ['unavailable: the records could not be read in time'], {
-      signal: timeout.signal,
-    });
     try {
-      return await Promise.race([readBack(client, history).then((served) => check(history, served)), tooSlow]);
+      return check(history, await waitForEnd('the records to be read', readBack(client, history)));
     } finally {
-      timeout.abort();
       await Promise.race([client.close(), sleep(5000)]);
     }
   }).catch((error: unknown) => [`unavailable: ${String(error)}`]);

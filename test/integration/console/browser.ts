@@ -6,6 +6,9 @@ import type { Browser } from 'playwright-core';
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
 
+/** The limit for each action and wait in a page. It only ends a step that hangs. */
+export const PAGE_TIMEOUT_MS = 180_000;
+
 export async function startBrowser(): Promise<Browser> {
   // Names under .test lead to the tests' own proxies.
   const args = ['--no-sandbox', '--no-proxy-server', '--host-resolver-rules=MAP *.test 127.0.0.1'];

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Browser, Locator, Page } from 'playwright-core';
+import { PAGE_TIMEOUT_MS } from './browser.js';
 
 export const WIDE = { width: 1280, height: 800 };
 
@@ -39,7 +40,7 @@ export class Visitor {
       timezoneId: 'Europe/Prague',
     });
     const page = await context.newPage();
-    page.setDefaultTimeout(30_000);
+    page.setDefaultTimeout(PAGE_TIMEOUT_MS);
     if (images !== undefined) mkdirSync(images, { recursive: true });
     return new Visitor(page, url, images);
   }

@@ -6,6 +6,7 @@ import type { Browser } from 'playwright-core';
 import { BIG, HTML, ODD, PASSWORDS } from './cluster.js';
 import type { Cluster } from './cluster.js';
 import { Visitor, WIDE } from './console-tab.js';
+import { PAGE_TIMEOUT_MS } from './browser.js';
 
 interface Scene {
   readonly visitor: Visitor;
@@ -45,6 +46,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await page.reload();
     await visitor.sees('Healthy');
     const other = await browser.newPage();
+    other.setDefaultTimeout(PAGE_TIMEOUT_MS);
     await other.goto(cluster.url);
     await other.getByRole('button', { name: 'Sign in' }).waitFor();
     await other.close();
@@ -57,7 +59,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     await tile('Busiest topics').getByRole('link', { name: BIG }).waitFor();
     await tile('Recent changes').getByText('created with 6 partitions').waitFor();
     // Brokers compute group lag every 30 s, and the page polls every 10 s.
-    await tile('Highest consumer lag').getByText(HTML).waitFor({ timeout: 60_000 });
+    await tile('Highest consumer lag').getByText(HTML).waitFor();
     // A chart has no tooltip until its first value arrives.
     const chart = page.getByRole('img', { name: /^Records\. produced: <?\d/ });
     await chart.press('End');
@@ -332,6 +334,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
     });
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const page = await browser.newPage();
+    page.setDefaultTimeout(PAGE_TIMEOUT_MS);
     try {
       await page.goto(`http://localhost:${(server.address() as AddressInfo).port}/`);
       assert.equal(await page.frames()[1]?.locator('#page').count(), 0);
@@ -366,7 +369,7 @@ export const SCALE_STEPS: Readonly<Record<string, Step>> = {
     await page.getByText('Stopped. 0 records.').waitFor();
     await visitor.button('Search').click();
     // Waits for the search to finish, which takes time proportional to the number of records.
-    await page.getByText('Search complete.').waitFor({ timeout: 30_000 + settings.records / 50 });
+    await page.getByText('Search complete.').waitFor({ timeout: PAGE_TIMEOUT_MS + settings.records / 50 });
     await visitor.sees('No records match the filters.');
   },
 

@@ -29,7 +29,12 @@ function expectEverywhere(read: ReadonlySet<string>, { expected }: Visit): void 
 }
 
 async function useKafka(brokers: string, visit: Visit): Promise<void> {
-  const kafka = new Kafka({ brokers: brokers.split(','), logLevel: logLevel.NOTHING, retry: { retries: 8 } });
+  const kafka = new Kafka({
+    brokers: brokers.split(','),
+    logLevel: logLevel.NOTHING,
+    connectionTimeout: 30_000,
+    retry: { retries: 8 },
+  });
   const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
   await producer.connect();
   const messages = PARTITIONS.map((partition) => ({ partition, value: `${visit.name} kafka` }));

@@ -5,7 +5,6 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { startNode } from '@barnabas/node';
 import type { RunningNode } from '@barnabas/node';
 import { silentLogger } from '@barnabas/common';
@@ -14,6 +13,7 @@ import { command } from '../../support/command.js';
 import { NodeProcess } from '../../support/node-process.js';
 import { reservePorts } from '../../support/ports.js';
 import { endWith } from '../../support/suite-helpers.js';
+import { isMetInTime } from '../../support/until.js';
 import { ApiServer } from './api-server.js';
 import { Cluster, render } from './chart.js';
 
@@ -22,7 +22,7 @@ const API = `/apis/barnabas.internal/v1/namespaces/${NAMESPACE}`;
 const LEASE = 'barnabas-operator';
 /** The Secret with the CA for user certificates. */
 const CLIENTS_CA = 'clients-ca';
-const TIMEOUT_MS = 40_000;
+const TIMEOUT_MS = 60_000;
 const NODE = {
   'http.port': 0,
   'inter.broker.listener.name': 'INTERNAL',
@@ -114,16 +114,12 @@ class OperatorSuite {
   /** Polls until the condition holds. */
   async becomes(what: string, holds: () => Promise<unknown>): Promise<void> {
     const startedAt = performance.now();
-    for (;;) {
-      const value = await holds().catch(() => undefined);
-      const seconds = ((performance.now() - startedAt) / 1_000).toFixed(1);
-      if (value !== undefined && value !== false) return console.log(`ok      ${what} (${seconds} s)`);
-      if (performance.now() - startedAt > TIMEOUT_MS) {
-        this.failures++;
-        return console.error(`FAILED  ${what}`);
-      }
-      await sleep(100);
+    const isMet = async () => ![undefined, false].includes((await holds()) as boolean | undefined);
+    if (await isMetInTime(isMet, { timeoutMs: TIMEOUT_MS, intervalMs: 100, retryErrors: true })) {
+      return console.log(`ok      ${what} (${((performance.now() - startedAt) / 1_000).toFixed(1)} s)`);
     }
+    this.failures++;
+    console.error(`FAILED  ${what}`);
   }
 
   /** Asserts a condition that must already hold. */

@@ -9,13 +9,23 @@
 import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';
 import { readAuditEvents } from '@barnabas/client/internals';
-import type { Page } from 'playwright-core';
+import type { BrowserContext, Page } from 'playwright-core';
 import { addressOf, Nodes, reservePorts, until } from '../../support/nodes.js';
-import { startBrowser } from '../console/browser.js';
+import { PAGE_TIMEOUT_MS, startBrowser } from '../console/browser.js';
 import { HTTP_PROXIES, startHttpProxy } from '../console/http-proxy.js';
 import { requireTools } from '../../support/tools.js';
 import { endWith } from '../../support/suite-helpers.js';
 import { CLIENT, startProvider } from './provider.js';
+
+/** Shorter than the longest session of the console, and long enough for any sign-in. */
+const TOKEN_SECONDS = 900;
+
+/** Advances the clock of the browser, and that of the nodes and the provider, which run in this process. */
+async function skipTime(context: BrowserContext, ms: number): Promise<void> {
+  const now = Date.now.bind(Date);
+  Date.now = () => now() + ms;
+  await context.clock.fastForward(ms);
+}
 
 async function step(name: string, work: () => Promise<void>): Promise<void> {
   await work();
@@ -62,6 +72,7 @@ async function main(): Promise<void> {
       ]);
 
     const context = await browser.newContext();
+    context.setDefaultTimeout(PAGE_TIMEOUT_MS);
     // The provider's pages link to a web font.
     await context.route(
       ({ hostname }) => hostname !== '127.0.0.1' && hostname !== 'localhost',
@@ -183,11 +194,14 @@ async function main(): Promise<void> {
     });
 
     await step('the next sign-in asks for credentials, and the session expires with its ID token', async () => {
-      provider.tokenSeconds = 8;
+      provider.tokenSeconds = TOKEN_SECONDS;
+      await context.clock.install();
       await signIn(page, 'ann');
       await page.locator('#who').getByText('ann@example.org').waitFor();
       const copy = await cookies();
-      await until(async () => (await call('me', copy)) === 401, { intervalMs: 500 });
+      assert.equal(await call('me', copy), 200);
+      await skipTime(context, (TOKEN_SECONDS + 1) * 1_000);
+      assert.equal(await call('me', copy), 401);
       await page.locator('#session-notice').getByText('Your session has expired').waitFor();
       await page.reload();
       await page.getByText('Your session has expired').waitFor();
