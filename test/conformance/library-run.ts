@@ -13,7 +13,8 @@ import { Driver } from './driver.js';
 import type { Command, Run } from './driver.js';
 
 export const PARTITIONS = 2;
-export const REQUEST_TIMEOUT_MS = 3_000;
+/** Short, so that a frozen gateway is soon given up. Below this, a busy machine spends all its time on retries. */
+export const REQUEST_TIMEOUT_MS = 10_000;
 const KEYS = 16;
 
 export interface LaneOptions {
