@@ -12,6 +12,9 @@ const MAX_SLOWDOWN = 4;
 const MAX_STEP_MS = 1_000;
 const TICK_MS = 100;
 
+/** The average number of runnable processes per core during the last minute. */
+export const currentLoadPerCore = (): number => (os.loadavg()[0] ?? 0) / os.availableParallelism();
+
 export class LoadClock {
   #nowMs = 0;
   #lastWallMs: number | undefined;
@@ -20,7 +23,7 @@ export class LoadClock {
 
   constructor(
     private readonly wallMs: () => number = () => performance.now(),
-    private readonly loadPerCore: () => number = () => (os.loadavg()[0] ?? 0) / os.availableParallelism(),
+    private readonly loadPerCore: () => number = currentLoadPerCore,
   ) {}
 
   /** Milliseconds since the first reading. The clock must be read at least once a second to keep up. */

@@ -16,6 +16,8 @@ export interface FaultRun<Kind extends string> {
   /** When the load started, and for how long faults are injected. */
   readonly startedMs: number;
   readonly totalMs: number;
+  /** Multiplies the duration of each fault. Default: 1. */
+  readonly timeScale?: number;
   /** The maximum time that a non-overlapping fault waits for recovery. */
   readonly recoveryTimeoutMs: number;
   /** Returns undefined if the fault currently has no target. */
@@ -33,7 +35,9 @@ const POLL_MS = 50;
 
 /** Resolves with the count of each kind of fault, once the time is up and all faults are reverted. */
 export async function injectFaults<Kind extends string>(faultRun: FaultRun<Kind>): Promise<ReadonlyMap<Kind, number>> {
-  const { plan, startedMs, totalMs } = faultRun;
+  const { plan, startedMs, totalMs, timeScale = 1 } = faultRun;
+  if (timeScale > 1)
+    console.log(`The machine is busy: faults and timeouts last ${timeScale} times as long, at a lower rate.`);
   const counts = new Map<Kind, number>();
   const begun = new Set<Kind>();
   const running = new Set<Promise<void>>();
@@ -75,7 +79,7 @@ async function waitForRecovery<Kind extends string>(
 
 async function runFault<Kind extends string>(
   fault: PlannedFault<Kind>,
-  { begin, figures, startedMs }: FaultRun<Kind>,
+  { begin, figures, startedMs, timeScale = 1 }: FaultRun<Kind>,
   counts: Map<Kind, number>,
 ): Promise<void> {
   const { kind, durationMs } = fault;
@@ -87,7 +91,7 @@ async function runFault<Kind extends string>(
   }
   counts.set(kind, (counts.get(kind) ?? 0) + 1);
   console.log(`${clock(startedMs)} ${kind}: ${activeFault.victim}`);
-  await sleep(durationMs);
+  await sleep(durationMs * timeScale);
   await activeFault.undo();
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   console.log(`${clock(startedMs)}   ${kind} is over after ${seconds} s; ${figures()}`);

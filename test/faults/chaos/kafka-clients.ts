@@ -40,6 +40,8 @@ function toNamedError(thrown: unknown): BarnabasError {
 export class KafkaWriter implements Writer {
   readonly #pacer: Pace;
   #incarnations = 1;
+  /** A run must not end before this, or it would not have tested a Kafka producer. */
+  hasWritten = false;
 
   constructor(private readonly options: WriterOptions) {
     this.#pacer = new Pace(options.recordsPerSecond);
@@ -51,31 +53,36 @@ export class KafkaWriter implements Writer {
 
   async run(): Promise<void> {
     const { recorder } = this.options;
-    let producer = await this.#open();
     let partition = 0;
-    while (this.#pacer.isRunning) {
-      const due = await this.#pacer.next();
-      if (due === 0) continue;
-      partition = (partition + 1) % recorder.partitions;
-      if (await this.#write(producer, partition, due)) continue;
-      // A failed send may still have been appended.
+    for (; this.#pacer.isRunning; this.#incarnations += 1) {
+      const producer = kafkaOf(this.options).producer({
+        idempotent: true,
+        maxInFlightRequests: 1,
+        retry: RETRY,
+        createPartitioner: Partitioners.DefaultPartitioner,
+      });
+      let isUsable = await this.#connect(producer);
+      while (isUsable && this.#pacer.isRunning) {
+        const due = await this.#pacer.next();
+        if (due === 0) continue;
+        partition = (partition + 1) % recorder.partitions;
+        // A failed send may still have been appended, so a new producer continues.
+        isUsable = await this.#write(producer, partition, due);
+      }
       await producer.disconnect().catch(() => undefined);
-      await sleep(PAUSE_AFTER_ERROR_MS);
-      this.#incarnations += 1;
-      producer = await this.#open();
+      if (!isUsable) await sleep(PAUSE_AFTER_ERROR_MS);
     }
-    await producer.disconnect().catch(() => undefined);
   }
 
-  async #open(): Promise<Producer> {
-    const producer = kafkaOf(this.options).producer({
-      idempotent: true,
-      maxInFlightRequests: 1,
-      retry: RETRY,
-      createPartitioner: Partitioners.DefaultPartitioner,
-    });
-    await producer.connect();
-    return producer;
+  /** Returns false on failure. kafkajs does not retry a request for a producer id that has timed out. */
+  async #connect(producer: Producer): Promise<boolean> {
+    try {
+      await producer.connect();
+      return true;
+    } catch (error) {
+      this.options.recorder.error(this.options.name, toNamedError(error));
+      return false;
+    }
   }
 
   /** Returns false if the producer cannot continue. */
@@ -87,6 +94,7 @@ export class KafkaWriter implements Writer {
     try {
       const [response] = await producer.send({ topic, messages, timeout: REQUEST_TIMEOUT_MS });
       recorder.acknowledge(send, Number(response?.baseOffset ?? -1));
+      this.hasWritten = true;
       return true;
     } catch (error) {
       recorder.fail(send, toNamedError(error));

@@ -6,6 +6,7 @@
  */
 import { parseArgs } from 'node:util';
 import { chosenFaults, endWith, helpOf, positive, runOptions, settingsOf } from '../../support/suite-helpers.js';
+import { TIME_SCALE } from '../../support/short-timeouts.js';
 import { run } from './run.js';
 import { FAULT_KINDS, FAULTS } from './plan.js';
 
@@ -48,7 +49,7 @@ async function main(): Promise<number> {
     replication,
     minInsync: Math.min(Number(values['min-insync']), replication),
     partitions: Number(values.partitions),
-    recordsPerSecond: Number(values.rate),
+    recordsPerSecond: Number(values.rate) / TIME_SCALE,
     set: settingsOf(values.set),
     dataDir: values['data-dir'],
     logLevel: values['log-level'],

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { SeededRandom } from '@barnabas/common';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
-import { isMetInTime, waitForEnd } from '../../support/until.js';
+import { isMetInTime, waitFor, waitForEnd } from '../../support/until.js';
 import { check } from './checker.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import type { Shape } from '../../support/process-cluster.js';
@@ -27,7 +27,7 @@ import type { Writer } from './producers.js';
 import { DirectReader, endOffsets, readEverything, ThinReader } from './readers.js';
 import type { Reader } from './readers.js';
 import { Recorder } from './recorder.js';
-import { SHORT_TIMES } from '../../support/short-timeouts.js';
+import { SHORT_TIMES, TIME_SCALE } from '../../support/short-timeouts.js';
 import { tally, formatCounts } from './tally.js';
 import { createTopics } from './topics.js';
 import { TRANSACTIONS_TOPIC, TransactionsLoad } from './transactions-load.js';
@@ -148,6 +148,9 @@ class Run {
         this.#waitForRecovery(this.#recorder, TOPIC),
         this.#waitForRecovery(transactions.recorder, TRANSACTIONS_TOPIC),
       ]);
+      await waitFor('a write of kafkajs', () =>
+        writers.some((writer) => writer instanceof KafkaWriter && writer.hasWritten),
+      );
       for (const writer of writers) writer.stop();
       await Promise.all([
         this.#recorder.waitForEnd('the outcome of every send', writing),
@@ -236,6 +239,7 @@ class Run {
       plan: this.#plan,
       startedMs: this.#startedMs,
       totalMs: faultMs,
+      timeScale: TIME_SCALE,
       recoveryTimeoutMs: RECOVERY_TIMEOUT_MS,
       begin: (fault) => {
         this.#recorder.takeLongestPauseMs();

@@ -17,6 +17,7 @@ import {
   withDataDirectory,
 } from '../../support/suite-helpers.js';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
+import { TIME_SCALE } from '../../support/short-timeouts.js';
 import { PIPELINE_FAULT_KINDS, PIPELINE_FAULTS } from './faults.js';
 import { plan, run } from './run.js';
 import { KNOWN_WORKERS } from './workers.js';
@@ -68,7 +69,7 @@ async function main(): Promise<number> {
       shape: { controllers: Number(values.controllers), brokers: 3, gateways: Number(values.gateways) },
       slots: Number(values.seats),
       partitions: Number(values.partitions),
-      recordsPerSecond: Number(values.rate),
+      recordsPerSecond: Number(values.rate) / TIME_SCALE,
       set: settingsOf(values.set),
       dataDir,
       logLevel: values['log-level'],

@@ -21,7 +21,7 @@ import type { PlannedFault } from '../chaos/plan.js';
 import { DirectWriter } from '../chaos/producers.js';
 import { DirectReader, endOffsets, readEverything } from '../chaos/readers.js';
 import { Recorder } from '../chaos/recorder.js';
-import { SHORT_TIMES } from '../../support/short-timeouts.js';
+import { SHORT_TIMES, TIME_SCALE } from '../../support/short-timeouts.js';
 import { tally, formatCounts } from '../chaos/tally.js';
 import { createTopics } from '../chaos/topics.js';
 import { isMetInTime } from '../../support/until.js';
@@ -232,6 +232,7 @@ class Run {
       plan: faults,
       startedMs: this.#startedMs,
       totalMs: this.options.faultMs,
+      timeScale: TIME_SCALE,
       recoveryTimeoutMs: RECOVERY_TIMEOUT_MS,
       begin: (fault) => startPipelineFault(fault, context),
       watch: () => {

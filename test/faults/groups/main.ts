@@ -15,6 +15,7 @@ import {
   withDataDirectory,
 } from '../../support/suite-helpers.js';
 import { canFindSocketOwners } from '../../support/socket-owner.js';
+import { TIME_SCALE } from '../../support/short-timeouts.js';
 import { GROUP_FAULT_KINDS, GROUP_FAULTS, isLinkFault } from './faults.js';
 import type { GroupFaultKind } from './faults.js';
 import { plan, run } from './run.js';
@@ -70,7 +71,7 @@ async function main(): Promise<number> {
       brokers: Number(values.brokers),
       controllers: Number(values.controllers),
       gateways: Number(values.gateways),
-      recordsPerSecond: Number(values.rate),
+      recordsPerSecond: Number(values.rate) / TIME_SCALE,
       set: settingsOf(values.set),
       dataDir,
       logLevel: values['log-level'],

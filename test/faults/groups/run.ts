@@ -11,6 +11,7 @@ import { planFaults } from '../chaos/plan.js';
 import type { PlannedFault } from '../chaos/plan.js';
 import { tally, formatCounts } from '../chaos/tally.js';
 import { loadClock } from '../../support/load-clock.js';
+import { TIME_SCALE } from '../../support/short-timeouts.js';
 import { startGroupFault, durationOf, isMemberFault } from './faults.js';
 import type { GroupFaultContext, GroupFaultKind } from './faults.js';
 import type { Handover } from './handovers.js';
@@ -153,6 +154,7 @@ class Run {
       plan: this.faults,
       startedMs: fixture.startedMs,
       totalMs: options.faultMs,
+      timeScale: TIME_SCALE,
       recoveryTimeoutMs: RECOVERY_TIMEOUT_MS,
       begin: (fault) => this.#begin(fault, context),
       watch: () => {
