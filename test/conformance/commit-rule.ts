@@ -19,6 +19,10 @@ import { inStyles, Service, stylesOf } from './service.js';
 import type { Delivery } from './service.js';
 
 const STEPS = 50;
+/** The default of all three libraries. */
+const CLOSE_TIMEOUT_MS = 30_000;
+/** How much later than its event `closing` may have been read. */
+const EVENT_DELAY_MS = 5_000;
 const LOOPS: readonly Style[] = ['records', 'batches', 'stored-batches'];
 /** A commit may fail because its partition has moved, or because its consumer is closed or between loops. */
 const COMMIT_ERRORS = ['STALE_MEMBER_EPOCH', 'FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID', 'INVALID_REQUEST'];
@@ -224,11 +228,17 @@ class RandomizedRun {
 
 function checkCommitErrors({ run: { events } }: Service, style: Style): void {
   const kinds = events.map(({ event }) => event);
-  for (const [index, { event, code = '', message }] of events.entries()) {
+  const closingAtMs = events.find(({ event }) => event === 'closing')?.atMs ?? Infinity;
+  for (const [index, { event, code = '', message, atMs = 0 }] of events.entries()) {
     // Closing does not wait for the code after a poll or a failed loop, so its commit may lose its connection.
     const racesWithClose =
       kinds.slice(0, index).includes('closing') && (style === 'poll' || kinds.includes('interrupted', index));
-    assert(event !== 'commitFailed' || racesWithClose || COMMIT_ERRORS.includes(code), `a commit failed: ${message}`);
+    // On a busy machine, the scenario can hold a handler until closing stops waiting for it.
+    const outlastsClose = atMs - closingAtMs > CLOSE_TIMEOUT_MS - EVENT_DELAY_MS;
+    assert(
+      event !== 'commitFailed' || racesWithClose || outlastsClose || COMMIT_ERRORS.includes(code),
+      `a commit failed: ${message}`,
+    );
   }
 }
 

@@ -153,6 +153,8 @@ export interface DriverEvent {
     | 'closed'
     | 'written'
     | 'conflict';
+  /** When this process read the event. */
+  readonly atMs?: number;
   readonly delivery?: number;
   readonly numbers?: readonly number[];
   readonly offset?: number;
@@ -221,7 +223,7 @@ export class Driver {
     this.#child.stdin.on('error', () => {});
     this.#child.stderr.pipe(createWriteStream(logFile, { flags: 'a' }));
     createInterface({ input: this.#child.stdout }).on('line', (line) => {
-      const event = JSON.parse(line) as DriverEvent;
+      const event = { ...(JSON.parse(line) as DriverEvent), atMs: performance.now() };
       const run = this.#runs[event.id];
       if (run === undefined) throw new Error(`the driver printed an event with an unknown id: ${line}`);
       run.events.push(event);

@@ -6,7 +6,7 @@ const TOLERATED_LOAD_PER_CORE = 4;
 const MAX_TIME_SCALE = 5;
 
 /**
- * 1, unless the machine is very busy when the suite starts. A run with SHORT_TIMES multiplies the duration of its faults
+ * 1, unless the machine is very busy when the suite starts. A run with short timeouts multiplies them and the duration of its faults
  * by this factor and divides its rate by it, so that the same faults outlast the same timeouts.
  */
 export const TIME_SCALE = Math.min(

@@ -58,9 +58,12 @@ export class Reminders {
     void this.#send();
   }
 
-  /** Stops sending, and resolves when all reminders have arrived or none arrives any more. */
-  async end(): Promise<readonly Anomaly[]> {
+  stop(): void {
     this.#isSending = false;
+  }
+
+  /** After `stop`, resolves when all reminders have arrived or none arrives any more. */
+  async end(): Promise<readonly Anomaly[]> {
     const undelivered = await checkDelivery({
       receiver: 'the reminders',
       missing: () => this.#all.flatMap(({ isSent, isDone }, number) => (isSent && !isDone ? number : [])),

@@ -8,6 +8,7 @@ import { parseArgs } from 'node:util';
 import { LANGUAGES, example } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
 import { chosenFaults, endWith, positive, withDataDirectory } from '../../support/suite-helpers.js';
+import { TIME_SCALE } from '../../support/short-timeouts.js';
 import { QUEUE_FAULTS, run } from './run.js';
 
 const DIRECT = 'typescript';
@@ -55,7 +56,7 @@ async function main(): Promise<number> {
       dataDir,
       workers: Number(values.workers),
       delayMs: Number(values['delay-seconds']) * 1_000,
-      recordsPerSecond: Number(values.rate),
+      recordsPerSecond: Number(values.rate) / TIME_SCALE,
     });
   });
 }

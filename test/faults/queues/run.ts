@@ -19,6 +19,7 @@ import { watchStalls } from '../../support/load-clock.js';
 import { readLog } from '../../support/read-log.js';
 import { waitFor } from '../../support/until.js';
 import { onCoordinatorChange } from '../chaos/coordinator-changes.js';
+import { TIME_SCALE } from '../../support/short-timeouts.js';
 import { WorkerPool } from './worker-pool.js';
 import { readFailures } from './failed-deliveries.js';
 import { checkResults } from './checker.js';
@@ -52,20 +53,20 @@ const KEYS = 400;
 const BAD_EVERY = 50;
 /** Short enough for many elections per run, and long enough that a busy machine does not keep fencing brokers. */
 const SETTINGS = {
-  'broker.session.timeout.ms': 6_000,
+  'broker.session.timeout.ms': 6_000 * TIME_SCALE,
   'broker.heartbeat.interval.ms': 1_000,
-  'controller.quorum.election.timeout.ms': 1_000,
-  'replica.lag.time.max.ms': 5_000,
-  'replica.socket.timeout.ms': 2_000,
+  'controller.quorum.election.timeout.ms': 1_000 * TIME_SCALE,
+  'replica.lag.time.max.ms': 5_000 * TIME_SCALE,
+  'replica.socket.timeout.ms': 2_000 * TIME_SCALE,
   'share.coordinator.state.topic.num.partitions': 3,
   'log.retention.check.interval.ms': 1_000,
   // Failed deliveries are counted in the whole of the coordinators' log: see failed-deliveries.ts.
   'log.cleaner.min.compaction.lag.ms': 86_400_000,
 };
 /** The time after a node recovers for streams to reopen, locks to expire and metadata to propagate. */
-const RECOVERY_MS = 15_000;
+const RECOVERY_MS = 15_000 * TIME_SCALE;
 /** Sending pauses at this backlog, so that a busy machine can still finish. */
-const MAX_BACKLOG = 2_000;
+const MAX_BACKLOG = 2_000 / TIME_SCALE;
 const RECOVERY_TIMEOUT_MS = 60_000;
 const MAX_SHOWN = 20;
 /** The number of unacknowledged records that a worker holds, in every language. */
@@ -156,6 +157,7 @@ class Run {
     for (const { process } of this.cluster.nodes) process?.signal('SIGCONT');
     await this.cluster.startAll();
     this.#isSending = false;
+    reminders.stop();
     await sending;
     await this.#waitUntilEmpty();
     endWatch();
@@ -224,6 +226,7 @@ class Run {
       plan: kinds.length === 0 ? [] : planFaults({ random, totalMs: faultMs, kinds }),
       startedMs: performance.now(),
       totalMs: faultMs,
+      timeScale: TIME_SCALE,
       recoveryTimeoutMs: RECOVERY_TIMEOUT_MS,
       begin: (fault) => this.#begin(fault, context),
       watch: () => {

@@ -9,7 +9,7 @@
 import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';
 import { readAuditEvents } from '@barnabas/client/internals';
-import type { BrowserContext, Page } from 'playwright-core';
+import type { Page } from 'playwright-core';
 import { addressOf, Nodes, reservePorts, until } from '../../support/nodes.js';
 import { PAGE_TIMEOUT_MS, startBrowser } from '../console/browser.js';
 import { HTTP_PROXIES, startHttpProxy } from '../console/http-proxy.js';
@@ -20,11 +20,10 @@ import { CLIENT, startProvider } from './provider.js';
 /** Shorter than the longest session of the console, and long enough for any sign-in. */
 const TOKEN_SECONDS = 900;
 
-/** Advances the clock of the browser, and that of the nodes and the provider, which run in this process. */
-async function skipTime(context: BrowserContext, ms: number): Promise<void> {
+/** Advances the clock of the nodes and the provider, which run in this process. */
+function skipTime(ms: number): void {
   const now = Date.now.bind(Date);
   Date.now = () => now() + ms;
-  await context.clock.fastForward(ms);
 }
 
 async function step(name: string, work: () => Promise<void>): Promise<void> {
@@ -200,8 +199,10 @@ async function main(): Promise<void> {
       await page.locator('#who').getByText('ann@example.org').waitFor();
       const copy = await cookies();
       assert.equal(await call('me', copy), 200);
-      await skipTime(context, (TOKEN_SECONDS + 1) * 1_000);
-      assert.equal(await call('me', copy), 401);
+      const skippedMs = (TOKEN_SECONDS + 1) * 1_000;
+      skipTime(skippedMs);
+      await until(async () => (await call('me', copy)) === 401);
+      await context.clock.fastForward(skippedMs);
       await page.locator('#session-notice').getByText('Your session has expired').waitFor();
       await page.reload();
       await page.getByText('Your session has expired').waitFor();
