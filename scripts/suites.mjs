@@ -76,6 +76,10 @@ export const suites = {
     s3: ['S3 requests against moto and SeaweedFS', program('compatibility/s3/main')],
     kerberos: ['authentication with tickets from MIT Kerberos', ['scripts/kerberos.mjs']],
     upgrade: ['rolling upgrades from earlier releases, and a rollback', program('compatibility/upgrade/main')],
+    'previous-release': [
+      "the last release's own tests against the current code",
+      program('compatibility/previous-release/main'),
+    ],
   },
   Benchmarks: {
     bench: ['throughput and latency, compared with the limits of the machine', program('bench/main')],
@@ -150,6 +154,7 @@ export const toolsOf = {
   s3: ['seaweedfs'],
   kerberos: ['kerberos', 'cc', 'python'],
   upgrade: ['git'],
+  'previous-release': ['git'],
   'bench:kafka': [...JAVA, 'go'],
   'bench:nats': ['go'],
   'bench:queues': ['rabbitmq'],
