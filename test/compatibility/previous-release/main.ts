@@ -99,15 +99,16 @@ endWith(async () => {
   for (const name of names) {
     console.log(`\n${name}: ${PARTS[name].help}`);
     const started = performance.now();
-    const input = { old, current, stage: new Stage(`${version}/${name}`, old), isShort: values.short };
+    const input = { old, current, stage: new Stage(`${version}-${name}`, old), isShort: values.short };
     const hasPassed = await runPart(name, input, corrections);
     console.log(`${hasPassed ? 'ok    ' : 'FAILED'}  ${name} (${((performance.now() - started) / 1000).toFixed(1)} s)`);
-    if (!hasPassed) failed.push(name);
+    if (hasPassed) input.stage.remove();
+    else failed.push(name);
   }
   if (failed.length > 0) {
     console.log(
       `\nFailed: ${failed.join(', ')}. Restore the behavior of ${version}. If its result was wrong, say so in ` +
-        `docs/upgrading.md and list the failure in ${CORRECTIONS}. The old tests are in .cache/previous-release/${version}.`,
+        `docs/upgrading.md and list the failure in ${CORRECTIONS}. The failed tests are kept in .cache/previous-release.`,
     );
   }
   return failed.length + invalid.length === 0 ? 0 : 1;

@@ -22,12 +22,17 @@ export interface Output {
 export class Stage {
   readonly root: string;
 
-  /** Replaces the folder of an earlier run. It is kept afterwards, so that a failed test can be read and run again. */
+  /** Creates a new folder, so that runs can overlap. It is in the checkout, where tests find node_modules. */
   constructor(name: string, old: SourceTree) {
-    this.root = path.join(repository, '.cache', 'previous-release', name);
-    fs.rmSync(this.root, { recursive: true, force: true });
+    const parent = path.join(repository, '.cache', 'previous-release');
+    fs.mkdirSync(parent, { recursive: true });
+    this.root = fs.mkdtempSync(path.join(parent, `${name}-`));
     this.write(`${old.package('@barnabas/cli').folder}/dist/bin.js`, `require(${JSON.stringify(program)});\n`);
     for (const entry of LINKED) fs.symlinkSync(path.join(repository, entry), this.path(entry));
+  }
+
+  remove(): void {
+    fs.rmSync(this.root, { recursive: true, force: true });
   }
 
   path(file: string): string {
