@@ -32,11 +32,13 @@ async function writeDrivers(input: PartInput): Promise<void> {
     typescript: { command: process.execPath, args: [stage.path('test/dist/conformance/drivers/typescript.js')] },
   };
   // The old module would install the old libraries.
+  // The old suite stops nginx only in an exit handler, which a signal would skip.
   stage.write(
     'test/dist/conformance/toolchains.js',
     `const drivers = ${JSON.stringify(drivers)};
 exports.LIBRARIES = Object.keys(drivers);
-exports.driverOf = async (library) => ({ ...drivers[library], environment: {} });\n`,
+exports.driverOf = async (library) => ({ ...drivers[library], environment: {} });
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(130));\n`,
   );
 }
 
