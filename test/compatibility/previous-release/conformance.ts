@@ -2,17 +2,34 @@
  * Runs all old conformance scenarios with the old drivers, which use the current libraries and a current cluster. They
  * run with the sizes of `conformance --short`, and without a proxy.
  */
-import path from 'node:path';
 import { transformSync } from '@swc/core';
 import { python } from '../../conformance/toolchains.js';
 import { GO_FOLDER, writeGoModule } from './go-tests.js';
 import type { Failure, Part, PartInput } from './part.js';
 import { withCurrentProbes } from './python-selection.js';
+import { relativeImport } from './typescript-program.js';
 
 const MAIN = 'test/dist/conformance/main.js';
 const PYTHON_DRIVER = 'clients/python/tests/conformance_driver.py';
 /** The limit of each wait only ends a scenario that hangs. In 0.3.0 it is too short for a busy machine. */
 const WAIT_LIMIT = /^const TIMEOUT_MS = (?=120_000;)/m;
+
+/** Compiles the old suite and the test code that it imports. */
+function compileScenarios({ old, stage }: PartInput): void {
+  const files = new Set(old.matching(/^test\/conformance\/.*(?<!\.test)\.ts$/));
+  for (const file of files) {
+    const { code } = transformSync(old.read(file).replace(WAIT_LIMIT, '$&10 * '), {
+      swcrc: false,
+      jsc: { parser: { syntax: 'typescript' }, target: 'es2022' },
+      module: { type: 'commonjs' },
+    });
+    stage.write(file.replace(/^test(.*)\.ts$/, 'test/dist$1.js'), code);
+    for (const [, specifier = ''] of code.matchAll(/\brequire\("(.*?)"\)/g)) {
+      const imported = relativeImport(file, specifier);
+      if (imported !== undefined) files.add(imported);
+    }
+  }
+}
 
 async function writeDrivers(input: PartInput): Promise<void> {
   const { old, current, stage } = input;
@@ -43,16 +60,9 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () =>
 }
 
 export const conformance: Part = async (input) => {
-  const { old, stage, isShort } = input;
+  const { stage, isShort } = input;
   if (isShort) throw new Error('The part "conformance" has no short form. Run it without --short.');
-  for (const file of old.matching(/^test\/(?:conformance|support)\/.*(?<!\.test)\.ts$/)) {
-    const { code } = transformSync(old.read(file).replace(WAIT_LIMIT, '$&10 * '), {
-      swcrc: false,
-      jsc: { parser: { syntax: 'typescript' }, target: 'es2022' },
-      module: { type: 'commonjs' },
-    });
-    stage.write(path.posix.join('test/dist', file.replace(/^test|ts$/g, '')) + 'js', code);
-  }
+  compileScenarios(input);
   await writeDrivers(input);
   const help = await stage.run('.', [process.execPath, MAIN, '--help']);
   let pending = /--scenarios a,b +any of (.*)/.exec(help.stdout)?.[1]?.split(', ');
