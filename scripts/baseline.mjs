@@ -1,3 +1,4 @@
+// @ts-check
 // proto/baseline.binpb, the API of the last release, against which `npm run check -- breaking` compares proto/.
 //
 //   node scripts/baseline.mjs           writes it from proto/, as `npm run gen -- --release` does
@@ -10,7 +11,8 @@ import {
   compareVersions,
   git,
   gitResult,
-  readReleases,
+  lastRelease,
+  messageOf,
   RELEASES,
   root,
   withTemporaryFolder,
@@ -45,7 +47,7 @@ export function baselineOf(commit) {
 
 /** Throws if a tagged release is not recorded, or if the baseline is not the API of the last recorded release. */
 export function verifyBaseline() {
-  const { version, commit } = readReleases().at(-1);
+  const { version, commit } = lastRelease();
   const tagged = git('tag', '--merged', 'HEAD', '--list', 'v*').match(/(?<=^v)\d+\.\d+\.\d+$/gm) ?? [];
   const unrecorded = tagged.find((name) => compareVersions(name, version) > 0);
   if (unrecorded !== undefined) {
@@ -62,13 +64,13 @@ export function verifyBaseline() {
   throw new Error(`${BASELINE} is not the API of release ${version}. Replace it with ${copy}, and commit it.`);
 }
 
-if (fs.realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
+if (fs.realpathSync(process.argv[1] ?? '.') === fileURLToPath(import.meta.url)) {
   try {
     if (process.argv.length === 2) fs.writeFileSync(path.join(root, BASELINE), buildBaseline(root));
     else if (process.argv[2] === '--check') verifyBaseline();
     else throw new Error('Usage: node scripts/baseline.mjs [--check]');
   } catch (error) {
-    console.error(error.message);
+    console.error(messageOf(error));
     process.exit(1);
   }
 }

@@ -1,3 +1,4 @@
+// @ts-check
 // `npm run gen` runs all generators. `--release` also updates proto/baseline.binpb (docs/adr/0004).
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';

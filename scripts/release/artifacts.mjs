@@ -1,7 +1,8 @@
+// @ts-check
 // Builds and publishes the artifacts of a release. Marker files in build/release/VERSION record the completed steps.
 import fs from 'node:fs';
 import path from 'node:path';
-import { root, run, withTemporaryFolder } from './repository.mjs';
+import { messageOf, root, run, withTemporaryFolder } from './repository.mjs';
 
 /** @typedef {{ version: string, commit: string }} Release */
 
@@ -24,6 +25,7 @@ export const isBuilt = (release) => fs.existsSync(markerOf(release));
  * @returns {string[]}
  */
 export function missingPrograms({ isBuilding, isPublishing }) {
+  /** @type {[boolean, string[], string][]} */
   const needs = [
     [isBuilding || isPublishing, ['docker', 'info'], 'Install Docker, and start its engine.'],
     [isBuilding || isPublishing, [HELM, 'version'], 'Install Helm, or set HELM.'],
@@ -35,7 +37,7 @@ export function missingPrograms({ isBuilding, isPublishing }) {
       if (isNeeded) run(command, { stdio: 'ignore' });
       return [];
     } catch (error) {
-      return [`${error.message} ${remedy}`];
+      return [`${messageOf(error)} ${remedy}`];
     }
   });
 }
@@ -64,7 +66,7 @@ export function build(release) {
   fs.rmSync(out, { recursive: true, force: true });
   fs.mkdirSync(out, { recursive: true });
   withTemporaryFolder((clone) => {
-    const inClone = (...command) => run(command, { cwd: clone });
+    const inClone = (/** @type {string[]} */ ...command) => run(command, { cwd: clone });
     inClone('git', 'clone', '--quiet', '--shared', '--no-checkout', root, '.');
     inClone('git', 'checkout', '--quiet', '--detach', commit);
     // The image comes first, while the clone has no build output.
@@ -96,6 +98,7 @@ export function build(release) {
 export function publish(release, registry) {
   const { version } = release;
   const out = folderOf(release);
+  /** @type {(name: string, upload: () => unknown) => void} */
   const once = (name, upload) => {
     const marker = path.join(out, `.published-${encodeURIComponent(name)}`);
     if (fs.existsSync(marker)) return console.log(`${name} is already published`);

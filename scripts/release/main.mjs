@@ -1,3 +1,4 @@
+// @ts-check
 // `npm run release -- VERSION`: makes a release (CONTRIBUTING.md#make-a-release). Each step finds out from the
 // repository whether it is done, so the same command continues after a failure or an interruption.
 //
@@ -10,7 +11,18 @@ import { parseArgs } from 'node:util';
 import { BASELINE, baselineOf, verifyBaseline } from '../baseline.mjs';
 import { disagreements, setVersion } from '../version.mjs';
 import { build, folderOf, isBuilt, missingPrograms, publish } from './artifacts.mjs';
-import { commitChange, compareVersions, git, gitResult, readReleases, RELEASES, root, run } from './repository.mjs';
+import {
+  commitChange,
+  compareVersions,
+  git,
+  gitResult,
+  lastRelease,
+  messageOf,
+  readReleases,
+  RELEASES,
+  root,
+  run,
+} from './repository.mjs';
 
 /** @typedef {import('./artifacts.mjs').Release} Release */
 /** @typedef {{ push?: string, publish?: string }} Destinations */
@@ -49,7 +61,7 @@ function releasedCommit(version) {
  */
 function problemsOf(version, { push, publish: registry }) {
   const problems = [];
-  const last = readReleases().at(-1).version;
+  const last = lastRelease().version;
   const current = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8')).version;
   const commit = releasedCommit(version);
   if (compareVersions(version, last) < 0) {
@@ -68,7 +80,7 @@ function problemsOf(version, { push, publish: registry }) {
     try {
       verifyBaseline();
     } catch (error) {
-      problems.push(error.message);
+      problems.push(messageOf(error));
     }
   } else {
     const isOwn = current === version && gitResult('merge-base', '--is-ancestor', commit, 'HEAD') !== undefined;
@@ -126,7 +138,7 @@ function makeRelease(version, { push, publish: registry }) {
     announce(`tagging ${tag}`);
     git('tag', '--message', `Release ${version}`, tag, release.commit);
   }
-  if (readReleases().at(-1).version !== version) {
+  if (lastRelease().version !== version) {
     announce(`updating ${BASELINE} and ${RELEASES}`);
     record(release);
   }
@@ -149,7 +161,11 @@ function makeRelease(version, { push, publish: registry }) {
 /** @returns {{ version: string, destinations: Destinations }} */
 function parseArguments() {
   try {
-    const options = { push: { type: 'string' }, publish: { type: 'string' }, help: { type: 'boolean' } };
+    const options = /** @type {const} */ ({
+      push: { type: 'string' },
+      publish: { type: 'string' },
+      help: { type: 'boolean' },
+    });
     const { values, positionals } = parseArgs({ options, allowPositionals: true });
     if (values.help) {
       console.log(USAGE);
@@ -160,7 +176,7 @@ function parseArguments() {
     if (values.publish !== undefined && values.push === undefined) throw new Error('--publish requires --push.');
     return { version, destinations: values };
   } catch (error) {
-    console.error(`${error.message}\n${USAGE}`);
+    console.error(`${messageOf(error)}\n${USAGE}`);
     process.exit(2);
   }
 }
@@ -174,6 +190,8 @@ if (problems.length > 0) {
 try {
   makeRelease(version, destinations);
 } catch (error) {
-  console.error(`${error.message}\nRelease ${version} is incomplete. Fix the cause, and run the same command again.`);
+  console.error(
+    `${messageOf(error)}\nRelease ${version} is incomplete. Fix the cause, and run the same command again.`,
+  );
   process.exit(1);
 }

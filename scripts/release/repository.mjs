@@ -1,3 +1,4 @@
+// @ts-check
 // Runs git and other programs for a release, and reads the record of releases.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -11,6 +12,16 @@ export const RELEASES = 'config/releases.json';
 /** @returns {{ version: string, commit: string }[]} The releases, oldest first. */
 export const readReleases = () => JSON.parse(fs.readFileSync(path.join(root, RELEASES), 'utf8'));
 
+/** @returns {{ version: string, commit: string }} */
+export function lastRelease() {
+  const release = readReleases().at(-1);
+  if (release === undefined) throw new Error(`${RELEASES} lists no release. Restore it with git.`);
+  return release;
+}
+
+/** @type {(error: unknown) => string} */
+export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
+
 /** @type {(a: string, b: string) => number} */
 export const compareVersions = (a, b) => a.localeCompare(b, 'en', { numeric: true });
 
@@ -20,7 +31,7 @@ export const compareVersions = (a, b) => a.localeCompare(b, 'en', { numeric: tru
  * @param {import('node:child_process').SpawnSyncOptions} [options]
  * @returns {string}
  */
-export function run([program, ...args], options = {}) {
+export function run([program = '', ...args], options = {}) {
   const result = spawnSync(program, args, { cwd: root, stdio: 'inherit', ...options, encoding: 'utf8' });
   if (result.status === 0) return result.stdout?.trim() ?? '';
   const reason = result.error?.message ?? result.signal ?? `exit status ${result.status}`;
@@ -63,7 +74,7 @@ export function commitChange(message, change) {
     const tree = path.join(folder, 'tree');
     fs.mkdirSync(tree);
     const env = { ...process.env, GIT_INDEX_FILE: path.join(folder, 'index'), GIT_WORK_TREE: tree };
-    const inCopy = (...args) => run(['git', ...args], { stdio: 'pipe', env });
+    const inCopy = (/** @type {string[]} */ ...args) => run(['git', ...args], { stdio: 'pipe', env });
     inCopy('read-tree', '--reset', '-u', 'HEAD');
     change(tree);
     inCopy('add', '--update');
