@@ -22,6 +22,12 @@ first word of several steps, such as sim.
   --list       Print the selected steps instead of running them.
   --json       With --list, print their names as a JSON array.`;
 
+/** A change of this file may have changed any step's command. */
+const STEPS_FILE = 'scripts/ci/steps.mjs';
+
+/** @type {(step: Step, changed: readonly string[]) => boolean} */
+const isAffected = (step, changed) => changed.includes(STEPS_FILE) || changed.some(step.reads);
+
 const OPTIONS = /** @type {const} */ ({
   quick: { type: 'boolean' },
   since: { type: 'string' },
@@ -64,7 +70,10 @@ function selectQuick({ repository, steps, quickSteps }, since, names, explain) {
   let base = since ?? repository.forkPoint();
   if (since === undefined && repository.changedSince(base).length === 0) {
     explain('There is no new change, so this run checks the last commit.');
-    base = repository.commitOf('HEAD~') ?? base;
+    const parent = repository.commitOf('HEAD~');
+    if (parent === undefined)
+      throw new Error('This clone lacks the last commit\'s parent. Run "git fetch --deepen 1".');
+    base = parent;
   }
   const changed = repository.changedSince(base);
   explain(`Files changed since ${repository.commitOf(base)}: ${changed.length}`);
@@ -74,7 +83,7 @@ function selectQuick({ repository, steps, quickSteps }, since, names, explain) {
   for (const { step, reasons } of planned) {
     if (selected.includes(step)) explain(`${step.name} runs because:\n  ${reasons.join('\n  ')}`);
   }
-  const affected = steps.filter((step) => step.lane !== 'extended' && changed.some(step.reads));
+  const affected = steps.filter((step) => step.lane !== 'extended' && isAffected(step, changed));
   explain(
     `Before the change lands, ${affected.length} steps must pass in full: .ci/run --since ${repository.commitOf(base)}`,
   );
@@ -105,11 +114,11 @@ async function run(project, args) {
     : selectByName(steps, names.length > 0 ? names : lanes);
   if (since !== undefined && !quick) {
     const changed = repository.changedSince(since);
-    const unchanged = selected.filter((step) => !changed.some(step.reads));
+    const unchanged = selected.filter((step) => !isAffected(step, changed));
     for (const { name } of unchanged) explain(`=== ${name}: skipped, unchanged since ${since}`);
     selected = selected.filter((step) => !unchanged.includes(step));
   }
-  const stored = new StoredResults(repository);
+  const stored = new StoredResults(repository, values.seed);
   /** @type {Map<Step, string>} */
   const passedOn = new Map();
   for (const step of resume ? selected : []) {

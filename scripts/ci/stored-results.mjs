@@ -17,12 +17,17 @@ const hashOf = (content) => createHash('sha256').update(content).digest('hex');
 
 export class StoredResults {
   #repository;
+  #seed;
   /** @type {Map<string, { stamp: string, hash: string }>} */
   #hashes = new Map();
 
-  /** @param {Repository} repository */
-  constructor(repository) {
+  /**
+   * @param {Repository} repository
+   * @param {string} [seed] The seed that the user chose. Otherwise a result with any fresh seed counts.
+   */
+  constructor(repository, seed = '$SEED') {
     this.#repository = repository;
+    this.#seed = seed;
   }
 
   /** @type {(step: Step) => string | undefined} The commit on which the step passed with its present inputs. */
@@ -64,7 +69,13 @@ export class StoredResults {
   #recordOf({ name, command }, inputs) {
     const settings = Object.entries(process.env).filter(([variable]) => SETTINGS.test(variable));
     const machine = [process.version, process.platform, process.arch, settings.map(String).sort()];
-    const key = hashOf(JSON.stringify([command, machine, inputs.map(({ file, hash }) => [file, hash])]));
+    const key = hashOf(
+      JSON.stringify([
+        command.replaceAll('$SEED', () => this.#seed),
+        machine,
+        inputs.map(({ file, hash }) => [file, hash]),
+      ]),
+    );
     return path.join(this.#repository.root, '.cache', 'ci-results', `${name}-${key}`);
   }
 }

@@ -68,9 +68,13 @@ linuxTest('--since skips the steps whose inputs were not added, changed or delet
   expect(run(AB, ['--since', 'HEAD']).ran).toEqual(['a']);
   rmSync(path.join(scratch.root, 'b/input'));
   expect(run(AB, ['--since', 'HEAD']).ran).toEqual(['a', 'b']);
+  scratch.commit({});
+  scratch.write({ 'scripts/ci/steps.mjs': 'other commands' });
+  expect(run(AB, ['--since', 'HEAD']).ran).toEqual(['a', 'b']);
 });
 
 linuxTest('--quick checks the work since the branch left main, or else the last commit, and says why', () => {
+  expect(run(AB, ['--quick'])).toMatchObject({ status: 2, output: expect.stringContaining('git fetch --deepen') });
   scratch.commit({ 'b/input': 'two' });
   expect(run(AB, ['--quick']).ran).toEqual(['b']);
   scratch.git('switch', '--quiet', '--create', 'work');
@@ -123,4 +127,7 @@ linuxTest('a fresh seed differs between runs, and the summary says how to replay
   expect(first.output).toContain(`.ci/run --seed ${seedOf(first)} a\n`);
   expect(seedOf(run(steps, ['a']))).not.toBe(seedOf(first));
   expect(seedOf(run(steps, ['a', '--seed', '7']))).toBe('7');
+  run(['extended a echo $SEED'], ['a']);
+  expect(run(['extended a echo $SEED'], ['a', '--resume']).ran).toEqual([]);
+  expect(run(['extended a echo $SEED'], ['a', '--resume', '--seed', '7']).ran).toEqual(['a']);
 });
