@@ -1,13 +1,22 @@
 // @ts-check
 // The steps of .ci/run. scheduler.mjs describes the lanes. Within a lane, long steps come first, so that the lanes end
-// together. The list after a command names the code of the suite's feature: a change there makes `--quick` run the step.
+// together.
 import { suites, toolsOf } from '../suites.mjs';
 import { inputsOfProgram } from './inputs.mjs';
 import { isInside } from './source-graph.mjs';
 
 /** @import { Step } from './scheduler.mjs' */
 /** @import { SourceGraph } from './source-graph.mjs' */
-/** @typedef {Record<string, [command: string, features?: string[]]>} Lane `suite` in a command runs scripts/suite.mjs. */
+/**
+ * @typedef {object} Definition `suite` in a command runs scripts/suite.mjs.
+ * @property {string} run
+ * @property {string} [full] A deeper form of the command, which the extended lane runs as the step NAME-full.
+ * @property {string[]} [feature] The files and folders whose changes make `--quick` run the step.
+ * @property {boolean} [readsAll] The suite reads sources as text, so every file is an input.
+ * @property {string[]} [tools] What the step needs beyond `toolsOf`. The set-up installs it, so no installers compete.
+ *
+ * @typedef {Record<string, Definition>} Lane
+ */
 
 export const SUITE = 'node scripts/suite.mjs';
 export const JEST = 'node --min-semi-space-size=64 --max-semi-space-size=64 node_modules/jest/bin/jest.js';
@@ -16,143 +25,198 @@ const CLIENT = 'packages/libraries/client/src';
 const BROKER = 'services/broker/src';
 const CLI = 'packages/tools/cli/src';
 const FRONT_ENDS = 'packages/front-ends';
+const CONTROLLER = 'services/controller/src';
+const LOG = 'packages/server/log/src';
 
 /** @type {Lane} */
 const jest = {
-  unit: ['TEST_RUNS=full npm test'],
-  integration: ['TEST_RUNS=full npm run test:integration'],
-  lts: ['suite lts'],
+  unit: { run: 'npm test', full: 'TEST_RUNS=full npm test' },
+  integration: { run: 'TEST_RUNS=full npm run test:integration' },
+  lts: { run: 'suite lts' },
 };
+
+const CHAOS = 'suite chaos --seed 1 --faults kill-leader,partition-all,stop-broker,kill-all';
 
 /** @type {Lane} */
 const timed = {
-  chaos: [
-    'suite chaos --minutes 1 --seed 1 --faults kill-leader,partition-all,stop-broker,kill-all',
-    [`${BROKER}/replication`],
-  ],
-  'chaos-transactions': [
-    'suite chaos:transactions --minutes 0.5 --seed 1 --faults delay-to-broker,move-leaders',
-    [`${BROKER}/transaction`, `${FRONT_ENDS}/kafka/src/transactions`],
-  ],
-  groups: ['suite groups --minutes 1 --seed 1', [`${BROKER}/group`, 'packages/server/api/src/subscribe']],
-  rolling: ['suite rolling --members 4 --partitions 8 --rate 400', [`${CLIENT}/group`]],
-  queues: [
-    'suite queues --minutes 0.3 --languages typescript --workers 4 --delay-seconds 15',
-    [`${BROKER}/share`, `${CLIENT}/queue`],
-  ],
-  streams: ['suite streams --minutes 0.3 --instances 2', ['packages/libraries/streams']],
-  connect: ['suite connect --seconds 15', ['packages/libraries/connect']],
-  quorum: ['suite quorum --kills 3 --pause 3', ['packages/server/raft']],
-  'replace-disks': ['suite replace-disks --set barnabas.dns.cache.ms=3000', ['packages/server/log/src/directories']],
-  'hung-disk': [
-    'suite hung-disk',
-    [`${BROKER}/runtime/hung-disks.ts`, 'services/controller/src/runtime/hung-disk-handover.ts'],
-  ],
-  security: [
-    'suite security --at-once',
-    ['packages/server/auth', 'packages/core/rpc/src/tls', 'packages/core/rpc/src/sasl', 'docs/security-rollout.md'],
-  ],
-  conformance: ['suite conformance --short', [`${CLIENT}/consumer`, `${CLIENT}/producer`]],
-  proxies: ['suite proxies --only nginx,haproxy --idle-seconds 2', ['docs/proxies.md']],
-  interop: ['suite interop --short', ['examples/clients', 'test/compatibility/interop']],
-  'kafka-programs': ['suite kafka-programs --only rewinds,queues', [`${FRONT_ENDS}/kafka`]],
-  console: ['suite console --short', [`${FRONT_ENDS}/edge-console`]],
-  'sign-on': ['suite sign-on', [`${FRONT_ENDS}/edge-console/src/sign-on`]],
+  conformance: {
+    run: 'suite conformance --short',
+    full: 'suite conformance',
+    feature: [`${CLIENT}/consumer`, `${CLIENT}/producer`],
+  },
+  interop: {
+    run: 'suite interop --short',
+    full: 'suite interop',
+    feature: ['examples/clients', 'test/compatibility/interop'],
+  },
+  'kafka-programs': {
+    run: 'suite kafka-programs --only rewinds,queues',
+    full: 'suite kafka-programs',
+    feature: [`${FRONT_ENDS}/kafka`],
+  },
+  console: { run: 'suite console --short', full: 'suite console', feature: [`${FRONT_ENDS}/edge-console`] },
+  chaos: { run: `${CHAOS} --minutes 0.5`, full: `${CHAOS} --minutes 1`, feature: [`${BROKER}/replication`] },
+  'chaos-transactions': {
+    run: 'suite chaos:transactions --minutes 0.5 --seed 1 --faults delay-to-broker,move-leaders',
+    feature: [`${BROKER}/transaction`, `${FRONT_ENDS}/kafka/src/transactions`],
+  },
+  groups: {
+    run: 'suite groups --minutes 0.5 --seed 1',
+    full: 'suite groups --minutes 1 --seed 1',
+    feature: [`${BROKER}/group`, 'packages/server/api/src/subscribe'],
+  },
+  rolling: { run: 'suite rolling --members 4 --partitions 8 --rate 400', feature: [`${CLIENT}/group`] },
+  queues: {
+    run: 'suite queues --minutes 0.3 --languages typescript --workers 4 --delay-seconds 15',
+    feature: [`${BROKER}/share`, `${CLIENT}/queue`],
+  },
+  streams: { run: 'suite streams --minutes 0.3 --instances 2', feature: ['packages/libraries/streams'] },
+  connect: { run: 'suite connect --seconds 15', feature: ['packages/libraries/connect'] },
+  'replace-disks': {
+    run: 'suite replace-disks --set barnabas.dns.cache.ms=3000',
+    full: 'suite replace-disks',
+    feature: [`${LOG}/directories`],
+  },
+  'hung-disk': {
+    run: 'suite hung-disk',
+    feature: [`${BROKER}/runtime/hung-disks.ts`, `${CONTROLLER}/runtime/hung-disk-handover.ts`],
+  },
+  security: {
+    run: 'suite security --at-once',
+    feature: [
+      'packages/server/auth',
+      'packages/core/rpc/src/tls',
+      'packages/core/rpc/src/sasl',
+      'docs/security-rollout.md',
+    ],
+  },
+  proxies: {
+    run: 'suite proxies --only nginx,haproxy --idle-seconds 2',
+    full: 'suite proxies --only nginx,haproxy,traefik',
+    feature: ['docs/proxies.md'],
+    tools: ['nginx', 'haproxy'],
+  },
+  'sign-on': { run: 'suite sign-on', feature: [`${FRONT_ENDS}/edge-console/src/sign-on`], tools: ['nginx', 'haproxy'] },
+  quorum: { run: 'suite quorum --kills 3 --pause 3', feature: ['packages/server/raft'] },
 };
 
 /** @type {Lane} */
 const untimed = {
-  mirrors: ['suite mirrors --seconds 4', [`${BROKER}/mirror`, `${CLI}/mirrors`, 'docs/datacenters.md']],
-  'libraries-python': ['suite libraries python,oldest-python', ['clients/python']],
-  'libraries-go': ['suite libraries go', ['clients/go']],
-  pipeline: ['suite pipeline', ['examples/clients/python/pipeline.py']],
-  loader: ['suite loader', ['examples/clients/python/load.py']],
-  snippets: ['suite snippets', ['README.md', 'docs/tutorial.md', 'docs/client-typescript.md', 'examples/typescript']],
-  containers: ['suite containers', ['compose.yaml', 'k8s/Dockerfile', 'k8s/barnabas.sh']],
-  crash: ['suite crash --kills 5', ['packages/server/log/src/recovery', 'packages/server/log/src/append']],
-  repair: ['suite repair --megabytes 8', ['packages/server/log/src/repair', `${BROKER}/repair`]],
-  power: ['suite power --cuts 10 --cuts-per-round 5', ['packages/core/store']],
-  data: ['suite data --megabytes 20', ['packages/core/protocol/src/compression']],
-  bench: ['suite bench --smoke'],
-  sql: ['suite sql --queries 500 --kills 1', [`${FRONT_ENDS}/sql`, `${FRONT_ENDS}/edge-sql`]],
-  fuzz: ['suite fuzz --seed 1 --cases 100 --max-cpu-ms 8000 --inject-bugs', ['packages/core/file-formats']],
-  patterns: ['suite patterns --patterns 3000', ['packages/core/common/src/java-regex']],
-  connectors: ['suite connectors --minutes 0.3 --only files,tables,web', ['packages/libraries/connectors']],
-  backups: ['suite backups --rounds 1 --inject-bug', [`${CLI}/backup`]],
-  upgrade: ['suite upgrade', ['proto/barnabas/internal', 'services/controller/src/core/feature-control.ts']],
-  recovery: [
-    'suite recovery',
-    ['services/controller/src/core/quorum-recovery.ts', `${CLI}/actions/storage-recover.ts`, 'docs/recovery.md'],
-  ],
+  'libraries-go': { run: 'suite libraries go', feature: ['clients/go'] },
+  'libraries-python': {
+    run: 'suite libraries python',
+    full: 'suite libraries oldest-python',
+    feature: ['clients/python'],
+  },
+  'previous-release': {
+    run: 'suite previous-release --short',
+    full: 'suite previous-release',
+    readsAll: true,
+    feature: [`${CLIENT}/testing`, `${CLI}/actions`, 'docs/upgrading.md'],
+    tools: ['python', 'go'],
+  },
+  recovery: {
+    run: 'suite recovery',
+    feature: [`${CONTROLLER}/core/quorum-recovery.ts`, `${CLI}/actions/storage-recover.ts`, 'docs/recovery.md'],
+  },
+  upgrade: {
+    run: 'suite upgrade --from 0.2.0',
+    full: 'suite upgrade',
+    feature: ['proto/barnabas/internal', `${CONTROLLER}/core/feature-control.ts`],
+  },
+  sql: {
+    run: 'suite sql --queries 500 --kills 1',
+    feature: [`${FRONT_ENDS}/sql`, `${FRONT_ENDS}/edge-sql`],
+    tools: ['postgresql'],
+  },
+  mirrors: { run: 'suite mirrors --seconds 4', feature: [`${BROKER}/mirror`, `${CLI}/mirrors`, 'docs/datacenters.md'] },
+  snippets: {
+    run: 'suite snippets',
+    feature: ['README.md', 'docs/tutorial.md', 'docs/client-typescript.md', 'examples/typescript'],
+  },
+  fuzz: {
+    run: 'suite fuzz --seed 1 --cases 100 --max-cpu-ms 8000 --inject-bugs',
+    feature: ['packages/core/file-formats'],
+  },
+  connectors: {
+    run: 'suite connectors --minutes 0.3 --only files,tables,web',
+    full: 'suite connectors',
+    feature: ['packages/libraries/connectors'],
+    tools: ['postgresql'],
+  },
+  bench: { run: 'suite bench --smoke' },
+  pipeline: { run: 'suite pipeline', feature: ['examples/clients/python/pipeline.py'] },
+  loader: { run: 'suite loader', feature: ['examples/clients/python/load.py'], tools: ['postgresql'] },
+  containers: { run: 'suite containers', feature: ['compose.yaml', 'k8s/Dockerfile', 'k8s/barnabas.sh'] },
+  repair: { run: 'suite repair --megabytes 8', feature: [`${LOG}/repair`, `${BROKER}/repair`] },
+  power: { run: 'suite power --cuts 10 --cuts-per-round 5', feature: ['packages/core/store'], tools: ['ext4', 'xfs'] },
+  backups: { run: 'suite backups --rounds 1 --inject-bug', feature: [`${CLI}/backup`] },
+  crash: { run: 'suite crash --kills 5', feature: [`${LOG}/recovery`, `${LOG}/append`] },
+  data: { run: 'suite data --megabytes 20', feature: ['packages/core/protocol/src/compression'] },
+  patterns: { run: 'suite patterns --patterns 3000', feature: ['packages/core/common/src/java-regex'] },
 };
 
-/** @type {(scenario: string, seeds: number, firstSeed?: number) => Lane} The simulator checks coverage from 40 seeds on. */
-const simulation = (scenario, seeds, firstSeed = 1) => ({
-  [`sim-${scenario}`]: [`suite sim --scenario ${scenario} --seeds ${seeds} --seed ${firstSeed} --require-coverage`],
-});
+/** @type {(scenario: string, seeds: number, fullSeeds: number, firstSeed?: number) => Lane} */
+function simulation(scenario, seeds, fullSeeds, firstSeed = 1) {
+  const command = `suite sim --scenario ${scenario} --seed ${firstSeed}`;
+  return {
+    [`sim-${scenario}`]: {
+      run: `${command} --seeds ${seeds}`,
+      full: `${command} --seeds ${fullSeeds} --require-coverage`,
+    },
+  };
+}
 
 /** @type {Lane} */
 const background = {
-  checks: ['npm run check'],
-  model: ['suite model'],
-  packages: ['suite packages', ['bin', 'scripts/library.mjs', 'scripts/prepare.mjs']],
-  'injected-bugs': ['TEST_TIMEOUT_MS=1800000 suite injected-bugs --runInBand'],
-  ...simulation('cluster', 200),
-  ...simulation('groups', 70),
-  ...simulation('transactions', 40),
-  ...simulation('queues', 70),
-  ...simulation('raft', 300, 1001),
-  ...simulation('cleanup', 10),
-  ...simulation('careless', 40),
-  ...simulation('healing', 6),
-  ...simulation('stalls', 40),
-  ...simulation('repair', 40),
-  ...simulation('broker', 100),
+  checks: { run: 'npm run check', tools: ['actionlint', 'go', 'helm', 'promtool', 'python'] },
+  'injected-bugs': { run: 'TEST_TIMEOUT_MS=1800000 suite injected-bugs --runInBand' },
+  packages: {
+    run: 'suite packages --short',
+    full: 'suite packages',
+    feature: ['bin', 'scripts/library.mjs', 'scripts/prepare.mjs'],
+  },
+  ...simulation('cluster', 40, 200),
+  ...simulation('groups', 15, 70),
+  ...simulation('transactions', 15, 40),
+  ...simulation('queues', 15, 70),
+  ...simulation('careless', 10, 40),
+  ...simulation('healing', 3, 6),
+  ...simulation('stalls', 6, 40),
+  ...simulation('repair', 10, 40),
+  ...simulation('cleanup', 6, 10),
+  ...simulation('raft', 60, 300, 1001),
+  ...simulation('broker', 40, 100),
+  model: { run: 'suite model' },
 };
 
-/** @type {(names: string, suffix?: string) => Lane} Suites with their default options. */
-const whole = (names, suffix = '') =>
-  Object.fromEntries(names.split(' ').map((name) => [name + suffix, [`suite ${name}`]]));
+/** @type {(names: string) => Lane} Suites with their default options. */
+const whole = (names) => Object.fromEntries(names.split(' ').map((name) => [name, { run: `suite ${name}` }]));
 
 /** @type {Lane} */
 const extended = {
   ...whole('chaos:transactions exactly-once restarts k8s:server k8s:operator kafka-suites gaps from-kafka schemas'),
   ...whole('typed-values streams:oracle kerberos s3 healing overload alerts fuzz:large fake-cluster'),
-  'go-releases': ['suite libraries oldest-go,newest-go'],
-  // What the short forms omit: scenarios, languages, settings or seeds.
-  ...whole('conformance connectors console interop kafka-programs replace-disks', '-full'),
-  'proxies-full': ['suite proxies --only nginx,haproxy,traefik'],
+  'go-releases': { run: 'suite libraries oldest-go,newest-go' },
   // The Jest tiers without the patches of module loading, which rely on internals of Jest and Node.js.
-  'unpatched-unit': ['TEST_PATCHES=off npm test'],
-  'unpatched-nodes': ['TEST_PATCHES=off npm run test:integration'],
+  'unpatched-unit': { run: 'TEST_PATCHES=off npm test' },
+  'unpatched-nodes': { run: 'TEST_PATCHES=off npm run test:integration' },
   // A new seed in every run.
-  'fresh-sim': ['suite sim --seeds 20 --seed $SEED'],
-  'fresh-properties': ['TEST_SEED=$SEED npm test'],
-  'fresh-fuzz': ['suite fuzz --seed $SEED --cases 100 --max-cpu-ms 8000'],
-  'fresh-chaos': ['suite chaos --minutes 3 --seed $SEED'],
+  'fresh-sim': { run: 'suite sim --seeds 20 --seed $SEED' },
+  'fresh-properties': { run: 'TEST_SEED=$SEED npm test' },
+  'fresh-fuzz': { run: 'suite fuzz --seed $SEED --cases 100 --max-cpu-ms 8000' },
+  'fresh-chaos': { run: 'suite chaos --minutes 3 --seed $SEED' },
 };
 
-/**
- * Each suite installs its own tools. These steps need more than `toolsOf` lists, and run beside others, so the set-up
- * installs them beforehand to keep installers from competing.
- * @type {Record<string, string[]>}
- */
-const MORE_TOOLS = {
-  checks: ['actionlint', 'go', 'helm', 'promtool', 'python'],
-  connectors: ['postgresql'],
-  loader: ['postgresql'],
-  packages: ['python', 'go'],
-  power: ['ext4', 'xfs'],
-  proxies: ['nginx', 'haproxy'],
-  'sign-on': ['nginx', 'haproxy'],
-  sql: ['postgresql'],
-};
+for (const [name, { full, readsAll = false }] of Object.entries({ ...jest, ...timed, ...untimed, ...background })) {
+  if (full !== undefined) extended[`${name}-full`] = { run: full, readsAll };
+}
 
 /** @type {(graph: SourceGraph, files: readonly string[]) => Step[]} */
 export function defineSteps(graph, files) {
   const programs = new Map(Object.values(suites).flatMap((group) => Object.entries(group)));
   return Object.entries({ jest, timed, untimed, background, extended }).flatMap(([lane, steps]) =>
-    Object.entries(steps).map(([name, [command, features = []]]) => {
+    Object.entries(steps).map(([name, { run: command, feature: features = [], tools = [], readsAll }]) => {
       const suite = /(?:^| )suite (\S+)/.exec(command)?.[1] ?? '';
       const program = graph.resolve(programs.get(suite)?.[1]?.at(-1) ?? '');
       const missing = features.find((feature) => !files.some((file) => isInside(file, feature)));
@@ -161,13 +225,14 @@ export function defineSteps(graph, files) {
       /** @type {((file: string) => boolean) | undefined} */
       let reads;
       // The import graph cannot tell what Jest or a script will open.
-      const derive = () => (program?.endsWith('.ts') ? inputsOfProgram(graph, files, program) : () => true);
+      const derive = () =>
+        program?.endsWith('.ts') && !readsAll ? inputsOfProgram(graph, files, program) : () => true;
       return {
         name,
         lane: /** @type {Step['lane']} */ (lane),
         command: command.replace(/(?<=^| )suite /, `${SUITE} `),
         reads: (/** @type {string} */ file) => (reads ??= derive())(file),
-        tools: lane === 'extended' ? [] : [...(toolsOf[suite] ?? []), ...(MORE_TOOLS[name] ?? [])],
+        tools: lane === 'extended' ? [] : [...(toolsOf[suite] ?? []), ...tools],
         features,
         ...(program === undefined ? {} : { program }),
       };

@@ -3,4 +3,4 @@ import { carelessScenario } from './scenario.js';
 
 jest.setTimeout(300_000);
 
-testScenario(carelessScenario, { seeds: 1 });
+testScenario(carelessScenario);

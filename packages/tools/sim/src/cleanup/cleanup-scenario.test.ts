@@ -3,4 +3,4 @@ import { cleanupScenario } from './scenario.js';
 
 jest.setTimeout(300_000);
 
-testScenario(cleanupScenario, { seeds: 1 });
+testScenario(cleanupScenario);

@@ -3,4 +3,4 @@ import { healingScenario } from './scenario.js';
 
 jest.setTimeout(300_000);
 
-testScenario(healingScenario, { seeds: 1 });
+testScenario(healingScenario);

@@ -4,4 +4,4 @@ import { queuesScenario } from './scenario.js';
 // The timeout is generous, so that a busy machine does not fail the simulation.
 jest.setTimeout(300_000);
 
-testScenario(queuesScenario, { seeds: 3 });
+testScenario(queuesScenario);

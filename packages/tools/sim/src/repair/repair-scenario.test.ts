@@ -3,4 +3,4 @@ import { repairScenario } from './scenario.js';
 
 jest.setTimeout(300_000);
 
-testScenario(repairScenario, { seeds: 1 });
+testScenario(repairScenario);

@@ -3,4 +3,4 @@ import { stallsScenario } from './scenario.js';
 
 jest.setTimeout(300_000);
 
-testScenario(stallsScenario, { seeds: 1 });
+testScenario(stallsScenario);

@@ -1,6 +1,6 @@
 /**
- * The tests that every scenario must pass: its guarantees hold, a seed fully determines a run, and each injected bug is
- * caught by its intended check. `npm run sim` checks that the runs cover enough events.
+ * The tests that every scenario must pass: a seed fully determines a run, and each injected bug is caught by its
+ * intended check. `npm run sim` runs more seeds, and checks that they cover enough events.
  *
  * The tests run the compiled simulator in a separate process, because it is three times slower in jest's module
  * contexts.
@@ -12,12 +12,7 @@ import type { RunOptions, Scenario } from '../kernel/report.js';
 import { RunnerProcess } from '../runner-process.js';
 import { DEFAULT_SEED, readSeeds, UPDATE_COMMAND } from '../seeds/recorded-seeds.js';
 
-export interface ScenarioTestOptions {
-  /** The number of seeds without an injected bug. Default 4, because `.ci/run` runs dozens. */
-  readonly seeds?: number;
-}
-
-export function testScenario(scenario: Scenario, { seeds = 4 }: ScenarioTestOptions = {}): void {
+export function testScenario(scenario: Scenario): void {
   const { events, directed = [] } = scenario;
   const recorded = readSeeds()[scenario.name] ?? {};
   let runner: RunnerProcess;
@@ -30,19 +25,13 @@ export function testScenario(scenario: Scenario, { seeds = 4 }: ScenarioTestOpti
 
   const run = (options: RunOptions) => runner.run({ scenario: scenario.name, options });
 
-  it('the simulation violates no invariant for a few seeds when no bug is injected', async () => {
-    for (let seed = 1; seed <= seeds; seed++) {
-      const { failure } = await run({ seed, events });
-      if (failure !== undefined) throw new Error(`seed ${seed}: ${failure.stack}`);
-    }
-  });
-
   it('the simulation produces the same trace for the same seed, and a different one for another seed', async () => {
     const [first, second, other] = [
       await run({ seed: 1, events }),
       await run({ seed: 1, events }),
       await run({ seed: 2, events }),
     ];
+    expect([first.failure?.stack, other.failure?.stack]).toEqual([undefined, undefined]);
     expect([second.hash, second.events]).toEqual([first.hash, first.events]);
     expect(other.hash).not.toBe(first.hash);
   });
