@@ -67,12 +67,14 @@ function openedFile({ graph, changed }, test) {
 }
 
 /** @type {(change: Change, tests: readonly string[]) => RelatedTest[]} Most recent first for each file. */
-function committedTogether({ repository, changed }, tests) {
+function committedTogether(change, tests) {
+  const { repository, changed } = change;
   const sources = changed.filter((file) => isScript(file) && !isJestTest(file)).slice(0, MAX_HISTORIES);
   // Names outlast moves between folders, unless they are ambiguous.
   const testsAt = (/** @type {string} */ earlierPath) => {
+    if (change.files.includes(earlierPath)) return tests.filter((test) => test === earlierPath);
     const namesakes = tests.filter((test) => path.basename(test) === path.basename(earlierPath));
-    return namesakes.length === 1 ? namesakes : namesakes.filter((test) => test === earlierPath);
+    return namesakes.length === 1 ? namesakes : [];
   };
   const histories = sources.map((file) =>
     repository.commitsOf(file).flatMap(({ commit, files }) => {
@@ -100,8 +102,8 @@ function interleave(lists) {
   return [...found.values()];
 }
 
-/** @type {(change: Change, tests: readonly string[], history: RelatedTest[]) => RelatedTest[]} */
-function closestTests(change, tests, history) {
+/** @type {(change: Change, tests: readonly string[]) => RelatedTest[]} */
+function closestTests(change, tests) {
   const named = tests.flatMap((test) => {
     const words = wordsOf(path.basename(test));
     const matches = change.changed
@@ -117,14 +119,13 @@ function closestTests(change, tests, history) {
       : [];
   });
   const ranked = [named, importing].map((list) => list.sort((a, b) => a.rank - b.rank));
-  return interleave([history.filter(({ test }) => tests.includes(test)), ...ranked]);
+  return interleave([committedTogether(change, tests), ...ranked]);
 }
 
 /** @type {(change: Change) => { unit: RelatedTest[], integration: RelatedTest[] }} */
 export function relatedTests(change) {
   const { graph, files, changed } = change;
   const tests = files.filter((file) => isJestTest(file) && !isLong(file));
-  const history = committedTogether(change, tests);
   const setupFile = changed.find((file) => TEST_SETUP.test(file));
   const productFile = changed.find(
     (file) => graph.packageOf(file) !== undefined && isScript(file) && !isJestTest(file),
@@ -135,7 +136,7 @@ export function relatedTests(change) {
     if (changed.includes(test)) return [{ test, reason: 'changed' }];
     if (isInside(test, MAIN_PATHS) && productFile !== undefined) return [{ test, reason: 'main paths' }];
     const file = setupFile ?? nearestImport(change, test)?.file ?? openedFile(change, test);
-    return file === undefined ? history.filter((entry) => entry.test === test) : [{ test, reason: `uses ${file}` }];
+    return file === undefined ? [] : [{ test, reason: `uses ${file}` }];
   });
   const integration = tests.filter(isIntegration);
   const others = integration.filter((test) => !changed.includes(test));
@@ -143,7 +144,7 @@ export function relatedTests(change) {
     unit,
     integration: [
       ...integration.filter((test) => changed.includes(test)).map((test) => ({ test, reason: 'changed' })),
-      ...closestTests(change, others, history).slice(0, MAX_INTEGRATION_TESTS),
+      ...closestTests(change, others).slice(0, MAX_INTEGRATION_TESTS),
     ],
   };
 }
