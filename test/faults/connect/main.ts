@@ -178,20 +178,23 @@ async function compare(client: BarnabasClient, folder: string): Promise<number> 
     last.set(partition, number);
   }
   const lineOf = ({ partition, offset, value }: ConsumerRecord) => `${partition} ${offset} ${Number(value)}`;
+  const placeOf = (line: string) => line.split(' ', 2).join(' ');
   const expected = records.map(lineOf);
   const written = () =>
     readdirSync(folder).flatMap((file) => readFileSync(path.join(folder, file), 'utf8').split('\n'));
   const problems = await checkDelivery({
     receiver: 'the sink (partition, offset and value)',
     missing: () => {
-      const lines = new Set(written());
-      return expected.filter((line) => !lines.has(line));
+      const latest = new Map(written().map((line) => [placeOf(line), line]));
+      return expected.filter((line) => latest.get(placeOf(line)) !== line);
     },
     stored: async () => (await readLog(client, 'numbers', 'read_committed')).map(lineOf),
   });
   for (const problem of problems) log(problem);
   log(`${records.length} records, ${wrong} out of order; ${written().length} lines in files`);
-  return wrong + problems.length === 0 ? 0 : 1;
+  if (wrong + problems.length > 0) return 1;
+  // The source's tasks may have committed more records before they stopped.
+  return (await readLog(client, 'numbers', 'read_committed')).length === records.length ? 0 : compare(client, folder);
 }
 
 endWith(async () => {

@@ -11,7 +11,7 @@ import { ProcessCluster } from '../../support/process-cluster.js';
 import { DirectWriter } from '../chaos/producers.js';
 import { endOffsets } from '../chaos/readers.js';
 import { Recorder } from '../chaos/recorder.js';
-import { SHORT_TIMES } from '../../support/short-timeouts.js';
+import { NO_BROKER_TIMEOUTS, SHORT_TIMES } from '../../support/short-timeouts.js';
 import { example, LANGUAGES } from '../../support/examples.js';
 import type { Program } from '../../support/examples.js';
 import { isMetInTime } from '../../support/until.js';
@@ -172,6 +172,8 @@ export class Fixture {
 
   /** On a busy machine, the coordinator moves and the proxy network stalls without a planned fault. */
   async #watchUnplannedFaults(): Promise<void> {
+    // Load cannot move a coordinator whose session never expires, so nothing excuses a move.
+    if (this.#options.set['broker.session.timeout.ms'] === NO_BROKER_TIMEOUTS['broker.session.timeout.ms']) return;
     const report = (node: string): void => {
       const atMs = loadClock.now();
       this.observe({ kind: 'fault', atMs: atMs - UNNOTICED_MS, node });

@@ -67,6 +67,9 @@ test('the mirror checker verifies that queue jobs run once, in one cluster, on t
   expect(checkJobDeliveries(jobs, first, [delivery('b', 2)])).toHaveLength(1);
   expect(checkJobDeliveries([job('c', 60)], [], [delivery('c')])).toHaveLength(1);
   expect(checkJobDeliveries([job('c')], [], [delivery('c'), delivery('c')])).toHaveLength(1);
+  const retried = (at: number) => [delivery('b', 1, false), { ...delivery('b', 2, false), at }];
+  expect(checkJobDeliveries([job('b')], retried(60_000), [delivery('b', 3)])).toEqual([]);
+  expect(checkJobDeliveries([job('b')], retried(1_000), [delivery('b', 3)])).toHaveLength(1);
 });
 
 test('the mirror checker verifies that only unmirrored records of the old cluster are truncated', () => {

@@ -159,6 +159,9 @@ export interface Delivery {
   readonly isDone: boolean;
 }
 
+/** The backoff of a failed job. Long enough that it does not reach its delivery limit in the first cluster. */
+export const RETRY_MS = 30_000;
+
 /** M5: jobs completed in the first cluster are not redelivered. All others arrive on time, with their counts. */
 export function checkJobDeliveries(
   jobs: readonly Job[],
@@ -166,7 +169,11 @@ export function checkJobDeliveries(
   second: readonly Delivery[],
 ): string[] {
   return jobs.flatMap(({ value, dueMs }) => {
-    const wasDone = first.some((candidate) => candidate.value === value && candidate.isDone);
+    const attempts = first.filter((candidate) => candidate.value === value);
+    // A busy machine can only lengthen the time between two attempts. The margin is for the backoff's jitter.
+    const isEarly = attempts.some(({ at }, index) => at - (attempts[index - 1]?.at ?? -Infinity) < RETRY_MS / 2);
+    if (isEarly) return [`${value} came again before its backoff in the first cluster`];
+    const wasDone = attempts.some(({ isDone }) => isDone);
     const given = second.filter((item) => item.value === value);
     if (wasDone)
       return given.length === 0 ? [] : [`${value} was done in the first cluster and came again in the second`];
@@ -174,7 +181,7 @@ export function checkJobDeliveries(
     if (only === undefined) return [`${value} was done nowhere`];
     if (given.length > 1) return [`${value} came ${given.length} times in the second cluster`];
     if (only.at < dueMs) return [`${value} came ${dueMs - only.at} ms before its time`];
-    const due = first.filter((candidate) => candidate.value === value).length + 1;
+    const due = attempts.length + 1;
     return only.deliveryCount === due ? [] : [`${value} came as delivery ${only.deliveryCount}, not ${due}`];
   });
 }

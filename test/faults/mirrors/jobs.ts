@@ -1,13 +1,12 @@
 /** A queue at one site: the jobs sent to it, and a worker that reports the jobs it received and completed. */
 import type { BarnabasClient, QueueConsumer } from '@barnabas/client';
+import { RETRY_MS } from './checker.js';
 import type { Delivery, Job } from './checker.js';
 import type { Site } from './datacenter.js';
 
 export const QUEUE = 'jobs';
 /** One job in this many is delayed, and the job after it fails in the first cluster. */
 const SPECIAL = 10;
-/** Long enough that a failed job does not reach its delivery limit in the first cluster. */
-const RETRY_MS = 30_000;
 
 /** `delayMs` applies to the delayed jobs. */
 export async function sendJobs(site: Site, count: number, delayMs: number): Promise<readonly Job[]> {
