@@ -24,7 +24,7 @@ export interface Acknowledged extends Place {
 /** A position that a group has committed, or tried to. */
 export interface Commit extends Place {
   readonly offset: number;
-  /** When the commit was acknowledged, or undefined if it never was. */
+  /** When the commit was acknowledged, or undefined for an attempt. */
   readonly at: number | undefined;
 }
 

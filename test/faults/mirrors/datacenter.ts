@@ -17,7 +17,7 @@ export interface SiteOptions {
 
 const REQUEST_TIMEOUT_MS = 10_000;
 /** Includes retries. No call is expected to run out of them. */
-const API_TIMEOUT_MS = 300_000;
+export const API_TIMEOUT_MS = 300_000;
 
 export class Site {
   readonly #clients = new Set<BarnabasClient>();

@@ -139,6 +139,9 @@ export class Drill {
     await sleep(seconds * 500);
     await west.cluster.startAll();
     await waitFor('the first cluster answers', async () => (await west.ends(TOPICS).catch(() => [])).length === 5);
+    // Offsets are not copied to a group that has members, and the lost ones would stay until their sessions expire.
+    const admin = west.client('operator').admin();
+    for (const groupId of Object.keys(GROUPS)) await admin.removeGroupMembers(groupId);
     const old = await west.dump(TOPICS, 'read_uncommitted');
     await this.#expectEarlyReverseRejected(west);
     await west.run([...documentedCommand('mirrors create to-east', this.#names), ...REFRESH]);

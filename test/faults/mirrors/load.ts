@@ -3,7 +3,7 @@ import type { BarnabasClient, Consumer } from '@barnabas/client';
 import { Pace } from '../chaos/pace.js';
 import { positionOf } from '../../support/read-log.js';
 import type { Acknowledged, Commit, LoggedRecord } from './checker.js';
-import { loggedRecordOf, placesOf } from './datacenter.js';
+import { API_TIMEOUT_MS, loggedRecordOf, placesOf } from './datacenter.js';
 import type { Site } from './datacenter.js';
 
 /** Records per transaction. Every fourth transaction is aborted. */
@@ -107,6 +107,7 @@ export class Member {
       enableAutoCommit: false,
       isolationLevel: 'read_committed',
       fetchMaxWaitMs: 50,
+      defaultApiTimeoutMs: API_TIMEOUT_MS,
     });
     this.#consumer.subscribe([...topics]);
     this.#work = this.#read().catch((error: unknown) => {
@@ -125,8 +126,8 @@ export class Member {
   /** Abandons the member, because its cluster is gone. */
   async abandon(): Promise<void> {
     this.#isStopping = true;
+    // Does not wait for the work, whose last commit retries until its timeout.
     await this.site.closeClient(this.#client, 0);
-    await this.#work;
   }
 
   async #read(): Promise<void> {
@@ -138,14 +139,10 @@ export class Member {
         .assignment()
         .map((place) => ({ ...place, offset: positionOf(this.#consumer, place) }))
         .filter(({ offset }) => offset >= 0);
-      try {
-        await this.#consumer.commit(offsets);
-        const at = performance.now();
-        this.commits.push(...offsets.map((offset) => ({ ...offset, at })));
-      } catch (error) {
-        this.commits.push(...offsets.map((offset) => ({ ...offset, at: undefined })));
-        throw error;
-      }
+      this.commits.push(...offsets.map((offset) => ({ ...offset, at: undefined })));
+      await this.#consumer.commit(offsets);
+      const at = performance.now();
+      this.commits.push(...offsets.map((offset) => ({ ...offset, at })));
     }
   }
 }
