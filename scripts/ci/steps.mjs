@@ -40,7 +40,7 @@ const CHAOS = 'suite chaos --seed 1 --faults kill-leader,partition-all,stop-brok
 /** @type {Lane} */
 const timed = {
   conformance: {
-    run: 'suite conformance --short',
+    run: 'suite conformance --short --routes direct',
     full: 'suite conformance',
     feature: [`${CLIENT}/consumer`, `${CLIENT}/producer`],
   },
@@ -120,12 +120,13 @@ const untimed = {
     feature: [`${CONTROLLER}/core/quorum-recovery.ts`, `${CLI}/actions/storage-recover.ts`, 'docs/recovery.md'],
   },
   upgrade: {
-    run: 'suite upgrade --from 0.2.0',
+    run: 'suite upgrade --from 0.2.0 --short',
     full: 'suite upgrade',
     feature: ['proto/barnabas/internal', `${CONTROLLER}/core/feature-control.ts`],
   },
   sql: {
-    run: 'suite sql --queries 500 --kills 1',
+    run: 'suite sql --queries 500 --kills 1 --no-tools',
+    full: 'suite sql --queries 500 --kills 1',
     feature: [`${FRONT_ENDS}/sql`, `${FRONT_ENDS}/edge-sql`],
     tools: ['postgresql'],
   },
@@ -144,7 +145,6 @@ const untimed = {
     feature: ['packages/libraries/connectors'],
     tools: ['postgresql'],
   },
-  bench: { run: 'suite bench --smoke' },
   pipeline: { run: 'suite pipeline', feature: ['examples/clients/python/pipeline.py'] },
   loader: { run: 'suite loader', feature: ['examples/clients/python/load.py'], tools: ['postgresql'] },
   containers: { run: 'suite containers', feature: ['compose.yaml', 'k8s/Dockerfile', 'k8s/barnabas.sh'] },
@@ -167,10 +167,16 @@ function simulation(scenario, seeds, fullSeeds, firstSeed = 1) {
   };
 }
 
+const INJECTED_BUGS = 'TEST_TIMEOUT_MS=1800000 suite injected-bugs --runInBand';
+
 /** @type {Lane} */
 const background = {
   checks: { run: 'npm run check', tools: ['actionlint', 'go', 'helm', 'promtool', 'python'] },
-  'injected-bugs': { run: 'TEST_TIMEOUT_MS=1800000 suite injected-bugs --runInBand' },
+  'injected-bugs': {
+    // The seeded bugs test the checkers. The scripted scenarios and the comparison of traces also test the product.
+    run: `${INJECTED_BUGS} -t 'same trace|scripted scenario|recorded seed'`,
+    full: INJECTED_BUGS,
+  },
   packages: {
     run: 'suite packages --short',
     full: 'suite packages',
@@ -197,6 +203,7 @@ const whole = (names) => Object.fromEntries(names.split(' ').map((name) => [name
 const extended = {
   ...whole('chaos:transactions exactly-once restarts k8s:server k8s:operator kafka-suites gaps from-kafka schemas'),
   ...whole('typed-values streams:oracle kerberos s3 healing overload alerts fuzz:large fake-cluster'),
+  bench: { run: 'suite bench --smoke' },
   'go-releases': { run: 'suite libraries oldest-go,newest-go' },
   // The Jest tiers without the patches of module loading, which rely on internals of Jest and Node.js.
   'unpatched-unit': { run: 'TEST_PATCHES=off npm test' },

@@ -1,4 +1,4 @@
-/** The number of runs of a randomized test: a few by default, the full count with `TEST_RUNS=full`, as in CI. */
+/** The number of runs of a randomized test: a few by default, the full count with `TEST_RUNS=full`. */
 
 const mode = process.env['TEST_RUNS'] ?? 'few';
 if (mode !== 'few' && mode !== 'full') throw new Error(`TEST_RUNS is "${mode}". Set it to "few" or "full".`);

@@ -7,6 +7,7 @@
  *   before-transactions  Transactions cannot be enabled until every node supports them, and work afterwards.
  *
  *   --from a,b     only these releases
+ *   --short        the rollback covers one node of each role instead of all nodes
  *   --old FOLDER   an existing build of the one release that --from names
  */
 import assert from 'node:assert/strict';
@@ -28,13 +29,17 @@ const RELEASES = {
 const NAMES = Object.keys(RELEASES) as (keyof typeof RELEASES)[];
 const UNSUPPORTED_LEVEL = /The cluster uses a metadata\.version that this node does not support\. Upgrade this node/;
 
-async function rollBackUntilFeaturesAreRaised(cluster: MixedCluster): Promise<void> {
+async function rollBackUntilFeaturesAreRaised(cluster: MixedCluster, isShort: boolean): Promise<void> {
   const { nodes, processes, client } = cluster;
   const args = [program, 'features', 'upgrade', '--bootstrap', processes.bootstrap.join()];
   const raiseFeatures = (): Promise<unknown> => promisify(execFile)(process.execPath, args);
-  await cluster.restart(nodes, 'new');
+  const oneOfEachRole = (['gateway', 'broker', 'controller'] as const).map((role) =>
+    present(processes.of(role)[0], `a ${role}`),
+  );
+  const rolledBack = isShort ? nodes.filter((node) => oneOfEachRole.includes(node)) : nodes;
+  await cluster.restart(rolledBack, 'new');
   await transact(client);
-  await cluster.restart(nodes, 'old');
+  await cluster.restart(rolledBack, 'old');
   await cluster.verifyStoredRecords();
   await transact(client);
 
@@ -48,8 +53,7 @@ async function rollBackUntilFeaturesAreRaised(cluster: MixedCluster): Promise<vo
   }
   console.log('the feature levels are raised');
 
-  for (const role of ['gateway', 'broker', 'controller'] as const) {
-    const node = present(processes.of(role)[0], `a ${role}`);
+  for (const node of oneOfEachRole) {
     await cluster.expectRollbackToFail(node, UNSUPPORTED_LEVEL);
     await cluster.restart([node], 'new');
   }
@@ -80,14 +84,20 @@ async function transact(client: BarnabasClient): Promise<void> {
 
 endWith(async () => {
   const { values } = parseArgs({
-    options: { from: { type: 'string', default: NAMES.join() }, old: { type: 'string' } },
+    options: {
+      from: { type: 'string', default: NAMES.join() },
+      old: { type: 'string' },
+      short: { type: 'boolean', default: false },
+    },
   });
   const names = chosen(values.from, NAMES, 'release');
   if (values.old !== undefined && names.length > 1) throw new Error('--old requires --from with one release.');
   for (const name of names) {
     const old = oldRelease(RELEASES[name], values.old);
     const status = await withDataDirectory(undefined, 'upgrade', async (dataDir) => {
-      const problems = await MixedCluster.run(old, dataDir, RELEASES[name].scenario);
+      const problems = await MixedCluster.run(old, dataDir, (cluster) =>
+        RELEASES[name].scenario(cluster, values.short),
+      );
       for (const problem of problems) console.log(`  problem: ${problem}`);
       console.log(problems.length === 0 ? `GOOD: ${name}` : `BAD: ${name} (data and logs in ${dataDir})`);
       return problems.length === 0 ? 0 : 1;
