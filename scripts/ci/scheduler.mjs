@@ -43,6 +43,8 @@ export const LANES = {
  */
 
 const TIMED_OUT = 124;
+/** A command can name hundreds of test files. `--list` prints it in full. */
+const MAX_COMMAND_LENGTH = 200;
 
 /** @type {(output: string) => number} Adds up the output of bash's `times`. */
 const cpuSecondsOf = (output) =>
@@ -134,7 +136,9 @@ export class Scheduler {
     const details = `${String(seconds).padStart(5)} s${String(cpu).padStart(5)} s CPU${seedNote}`;
     this.#results.set(step, { hasPassed, line: summaryLine(outcome, step, details) });
     if (code === TIMED_OUT) fs.appendFileSync(logFile, `Stopped after ${limitMinutes} minutes.\n`);
-    console.log(`=== ${step.name}: ${command}`);
+    console.log(
+      `=== ${step.name}: ${command.length > MAX_COMMAND_LENGTH ? `${command.slice(0, MAX_COMMAND_LENGTH)}…` : command}`,
+    );
     process.stdout.write(fs.readFileSync(logFile));
     console.log(`=== ${step.name}: ${outcome} after ${seconds} s, with status ${code ?? signal}`);
     return hasPassed;

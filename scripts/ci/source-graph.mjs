@@ -85,7 +85,14 @@ export class SourceGraph {
         .replace(/^test\/dist\//, 'test/')
         .replace('/dist/', '/src/')
         .replace(/\.js$/, '.ts');
-    return outputs.flatMap((output) => [sourceOf(output), output]).find((file) => this.#files.has(file));
+    // Jest also accepts an import without an extension.
+    const candidates = outputs.flatMap((output) => [
+      sourceOf(output),
+      output,
+      `${output}.ts`,
+      path.join(output, 'index.ts'),
+    ]);
+    return candidates.find((file) => this.#files.has(file));
   }
 
   /** @type {(file: string) => Module} */

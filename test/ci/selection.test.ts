@@ -1,4 +1,5 @@
 /** The inputs of a step, and the steps of `.ci/run --quick`, in a small repository with this one's layout. */
+import { repository } from '../support/node-process.js';
 import { moduleUrl, ScratchRepository } from './scratch-repository.js';
 
 const manifest = (name: string, ...dependencies: string[]) =>
@@ -116,4 +117,20 @@ test('imports are followed by name through an index, and into the program of a t
 test("a change of a suite's own files runs that suite, and a change of the manual only the checks", () => {
   expect(Object.keys(quick('test/faults/model/quorum.pml'))).toEqual(['checks', 'model']);
   expect(Object.keys(quick('docs/0.md'))).toEqual(['checks']);
+});
+
+test('the graph resolves the imports of this repository', () => {
+  const { stdout, stderr } = scratch.run(String.raw`
+    import { Repository } from '${moduleUrl('git.mjs')}';
+    import { SourceGraph } from '${moduleUrl('source-graph.mjs')}';
+    const root = ${JSON.stringify(repository)};
+    const files = new Repository(root).files();
+    const graph = new SourceGraph(root, files);
+    const requests = files.filter((file) => /^(packages|services|test\/(integration|faults|support))\/.*\.ts$/.test(file)).flatMap((file) =>
+      [...graph.textOf(file).matchAll(/^(?:import|export|}).* from '((?:\.|@barnabas\/)[^']*)';$/gm)].map(([, request]) => [request, file]));
+    console.log(JSON.stringify({ count: requests.length, unresolved: requests.filter((pair) => !graph.resolve(...pair)) }));`);
+  expect(stderr).toBe('');
+  const { count, unresolved } = JSON.parse(stdout) as { count: number; unresolved: unknown[] };
+  expect(unresolved).toEqual([]);
+  expect(count).toBeGreaterThan(1_000);
 });
