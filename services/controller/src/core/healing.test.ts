@@ -43,6 +43,18 @@ test('an offline replica that its broker is copying again stays where it is', ()
   expect(stepAfter(delayMs + 1)).toEqual([]);
 });
 
+test('the disk reports are read once, however many replicas are offline', () => {
+  const topics = Array.from({ length: 20 }, (_, index) => `topic-${index}`);
+  for (const topic of topics) core.writeTopic(topic, [1, 2]);
+  for (const topic of topics) core.reportOffline(2, topic);
+  expect(topics.map((topic) => core.partition(topic, 0).offlineReplicas)).toEqual(topics.map(() => [2]));
+  const replicas = jest.fn(() => []);
+  const disk = Object.defineProperty({ totalBytes: 100, usableBytes: 99, replicas: [] }, 'replicas', { get: replicas });
+  history.disks.set(2, [disk]);
+  history.observeOfflineReplicas(core.image, new Set(), core.now);
+  expect(replicas).toHaveBeenCalledTimes(1);
+});
+
 describe('a balancing move', () => {
   let partition: number;
   beforeEach(() => {
