@@ -18,10 +18,16 @@ interface Task {
   cancelled: boolean;
 }
 
+/** Timers of this length or more measure the time that `skip` leaves out, such as an hourly check for expired data. */
+const LONG_TIMER_MS = 120_000;
+
 export class Scheduler {
   readonly #time = new VirtualTime();
   readonly #due: Task[] = [];
+  /** Each brings one pending long timer forward by the given time. */
+  readonly #longTimers = new Set<(ms: number) => void>();
   #events = 0;
+  #skippedMs = 0;
 
   constructor(
     private readonly rng: Rng,
@@ -32,7 +38,12 @@ export class Scheduler {
     return this.#events;
   }
 
-  /** Milliseconds since the run began. */
+  /** The total of all `skip` calls. Clocks include it. */
+  get skippedMs(): number {
+    return this.#skippedMs;
+  }
+
+  /** Milliseconds since the run began, without the skipped time. */
   get elapsedMs(): number {
     return this.#time.monotonic();
   }
@@ -42,12 +53,22 @@ export class Scheduler {
    * backward.
    */
   clock(skewMs: () => number = () => 0): Clock {
-    return { now: () => Math.floor(this.#time.now() + skewMs()), monotonic: () => this.#time.monotonic() };
+    return {
+      now: () => Math.floor(this.#time.now() + this.#skippedMs + skewMs()),
+      monotonic: () => this.#time.monotonic() + this.#skippedMs,
+    };
+  }
+
+  /** Advances all clocks and long timers at once. Short timers keep their remaining delays, and so their order. */
+  skip(ms: number): void {
+    this.#skippedMs += ms;
+    for (const bringForward of this.#longTimers) bringForward(ms);
   }
 
   after(delayMs: number, label: string, run: () => void): Timer {
     const task: Task = { label, run, cancelled: false };
-    const timer = this.#time.after(delayMs, () => this.#due.push(task));
+    const timer =
+      delayMs < LONG_TIMER_MS ? this.#time.after(delayMs, () => this.#due.push(task)) : this.#longTimer(delayMs, task);
     return {
       cancel: () => {
         task.cancelled = true;
@@ -65,6 +86,27 @@ export class Scheduler {
     task.run();
     await microtasksDone();
     return true;
+  }
+
+  #longTimer(delayMs: number, task: Task): Timer {
+    let dueMs = this.elapsedMs + delayMs;
+    const onDue = (): void => {
+      this.#longTimers.delete(bringForward);
+      this.#due.push(task);
+    };
+    let timer = this.#time.after(delayMs, onDue);
+    const bringForward = (ms: number): void => {
+      timer.cancel();
+      dueMs -= ms;
+      timer = this.#time.after(dueMs - this.elapsedMs, onDue);
+    };
+    this.#longTimers.add(bringForward);
+    return {
+      cancel: () => {
+        this.#longTimers.delete(bringForward);
+        timer.cancel();
+      },
+    };
   }
 
   #take(): Task | undefined {

@@ -18,7 +18,7 @@ export class SkewedTime implements Clock, Timers {
   }
 
   monotonic(): number {
-    return this.scheduler.elapsedMs * this.rate;
+    return this.scheduler.elapsedMs * this.rate + this.scheduler.skippedMs;
   }
 
   after(delayMs: number, callback: () => void): Timer {

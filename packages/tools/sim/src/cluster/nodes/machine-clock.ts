@@ -20,7 +20,7 @@ export class MachineClock implements Clock {
   }
 
   monotonic(): number {
-    return this.scheduler.elapsedMs * this.rate;
+    return this.scheduler.elapsedMs * this.rate + this.scheduler.skippedMs;
   }
 
   /** Steps the clock to `aheadMs` ahead of true time. */
