@@ -25,6 +25,7 @@ export * from './time.js';
 export * from './time-slicer.js';
 export * from './tracing.js';
 export * from './values.js';
+export * from './workers.js';
 export * from './message-batcher.js';
 
 // Hot paths use these. A name from `export *` compiles to a generic getter that V8 cannot inline.

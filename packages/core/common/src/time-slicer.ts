@@ -23,7 +23,7 @@ interface Job {
 
 const SLICE_MS = 10;
 
-/** There is one for each event loop, in its `Timers`. Virtual time has none, because work takes no time there. */
+/** There is one for each event loop, in its `Timers`. */
 export class TimeSlicer {
   /** By owner, in the order of their turns. */
   readonly #jobs = new Map<object, Job[]>();

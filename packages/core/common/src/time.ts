@@ -1,5 +1,7 @@
 /** The time interface. Production code uses the system clock, while tests and the simulator use a virtual one. */
-import type { TimeSlicer } from './time-slicer.js';
+import { TimeSlicer } from './time-slicer.js';
+import { inlineWorkers } from './workers.js';
+import type { Workers } from './workers.js';
 
 export interface Clock {
   /** Milliseconds since the Unix epoch, which may jump. For timestamps that are displayed or stored in records. */
@@ -27,6 +29,34 @@ export interface Timers {
   afterIo?(callback: () => void): void;
   /** Spreads long work over turns of the event loop. Use it through `runSliced`. */
   readonly slicer?: TimeSlicer;
+  /** Runs long work that cannot be split. */
+  readonly workers?: Workers;
+}
+
+/** The timers of a server, which must never hold its event loop for long. */
+export interface ServerTimers extends Timers {
+  readonly slicer: TimeSlicer;
+  readonly workers: Workers;
+}
+
+/** Completes timers that lack a slicer or workers, on the assumption that work takes none of their time. */
+export function serverTimers(timers: Timers): ServerTimers {
+  const { slicer = timelessSlicer(), workers = inlineWorkers } = timers;
+  if (slicer === timers.slicer && workers === timers.workers) return timers as ServerTimers;
+  return {
+    after: (delayMs, callback) => timers.after(delayMs, callback),
+    ...(timers.afterIo && { afterIo: timers.afterIo.bind(timers) }),
+    slicer,
+    workers,
+  };
+}
+
+/** A slicer whose turns never run out of time. It suspends only work that waits for a promise. */
+function timelessSlicer(): TimeSlicer {
+  return new TimeSlicer(
+    () => 0,
+    (callback) => void Promise.resolve().then(callback),
+  );
 }
 
 /**
@@ -54,7 +84,9 @@ export function sleep(timers: Timers, delayMs: number, signal?: AbortSignal): Pr
 }
 
 /** A clock and timers that advance only on request. Due timers run in order of deadline, then of creation. */
-export class VirtualTime implements Clock, Timers {
+export class VirtualTime implements Clock, ServerTimers {
+  readonly slicer = timelessSlicer();
+  readonly workers = inlineWorkers;
   #elapsed = 0;
   #sequence = 0;
   #pending: { deadline: number; sequence: number; callback: () => void }[] = [];

@@ -2,14 +2,15 @@
  * A role that a process runs. The composition root binds the role's services to a server with health NOT_SERVING,
  * starts the role, reports its services as serving, and finally reports the node as serving once it is ready.
  */
+import { MemoryBudget, serverTimers } from '@barnabas/common';
 import type {
   Clock,
   DiskMonitor,
   Logger,
-  MemoryBudget,
   Metrics,
   PortProbe,
   Random,
+  ServerTimers,
   Timers,
   Tracer,
 } from '@barnabas/common';
@@ -32,10 +33,22 @@ export interface Environment {
   readonly tracer?: Tracer | undefined;
   /** Without it, a dead broker is noticed only when its session expires. */
   readonly probe?: PortProbe | undefined;
-  /** The process's memory budget. Absent in clients and in the simulator, where only individual limits apply. */
+  /** The process's memory budget. Absent in clients, where only individual limits apply. */
   readonly memory?: MemoryBudget | undefined;
   /** The monitors of the process's directories. Without them, a hung disk is not noticed. */
   readonly disks?: readonly DiskMonitor[] | undefined;
+}
+
+/** The environment of a role or a listener, which always has a memory budget, a time slicer and a worker thread. */
+export interface ServerEnvironment extends Environment {
+  readonly timers: ServerTimers;
+  readonly memory: MemoryBudget;
+}
+
+/** Fills in the defaults for an environment that a program has passed to a role. The default budget has no limit. */
+export function serverEnvironment(environment: Environment): ServerEnvironment {
+  const timers = serverTimers(environment.timers);
+  return { ...environment, timers, memory: environment.memory ?? MemoryBudget.unlimited(timers) };
 }
 
 /** A service and its handlers. */

@@ -6,10 +6,15 @@ export {
   callerDisconnected,
   cancelledByCaller,
   deadlineExceeded,
+  memoryExhausted,
   unimplementedMethod,
+  writesInterrupted,
 } from './call-errors.js';
 export { routesOf } from './dispatch.js';
 export type { DispatchOptions, Route } from './dispatch.js';
+export { isWriteStream } from './memory/method-classes.js';
+export { encodedCost } from './memory/request-cost.js';
+export { ResponseMemory } from './memory/response-memory.js';
 export type { OutgoingCall, Transport, TransportFinder } from './outgoing-call.js';
 export { StreamEnd } from './stream-base.js';
 export type { Classify } from './stream-base.js';

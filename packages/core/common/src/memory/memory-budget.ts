@@ -94,6 +94,11 @@ export class MemoryBudget {
     assert(limitBytes > 0, 'a memory budget must be positive', { limitBytes });
   }
 
+  /** A budget that only counts. */
+  static unlimited(timers: Timers): MemoryBudget {
+    return new MemoryBudget(Infinity, timers);
+  }
+
   get usedBytes(): number {
     return this.pinnedBytes + this.#shrinkableBytes;
   }

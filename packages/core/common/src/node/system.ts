@@ -4,7 +4,7 @@ import { performance } from 'node:perf_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Random } from '../random.js';
 import { sleep } from '../time.js';
-import type { Clock, Timer, Timers } from '../time.js';
+import type { Clock, ServerTimers, Timer, Timers } from '../time.js';
 import { TimeSlicer } from '../time-slicer.js';
 
 export { usableProcessors } from './processors.js';
@@ -19,7 +19,7 @@ export const systemClock: Clock = {
 /** setTimeout fires immediately for longer delays. They are capped at this value, so callers must recheck deadlines. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
-export const systemTimers: Timers = {
+export const systemTimers: ServerTimers = {
   after(delayMs: number, callback: () => void): Timer {
     const handle = setTimeout(callback, Math.min(Math.max(0, delayMs), MAX_DELAY_MS));
     handle.unref();
@@ -30,6 +30,7 @@ export const systemTimers: Timers = {
     () => performance.now(),
     (callback) => void setImmediate(callback),
   ),
+  workers: { run: (task) => task.inThread() },
 };
 
 const referencedTimers: Timers = {

@@ -16,6 +16,7 @@ import path from 'node:path';
 import { Worker } from 'node:worker_threads';
 import type { MemoryBudget } from '../memory/memory-budget.js';
 import type { MemoryHolder } from '../memory/types.js';
+import type { TaskOptions, Workers } from '../workers.js';
 import { trimAllocator } from './allocator.js';
 import type { TaskCall, TaskReply } from './task-thread-main.js';
 import { usableMemory } from './usable-memory.js';
@@ -34,14 +35,7 @@ const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 512, stackSizeMb: 1.2 };
 /** Resolved on use, because a client that is bundled as an ES module has no `__dirname`. */
 const mainFile = (): string => path.join(__dirname, '../../dist/node/task-thread-main.js');
 
-export interface TaskOptions {
-  /** Default: that of `setTaskMemory`. */
-  readonly memory?: MemoryBudget | undefined;
-  /** An estimate of the memory that the task takes while it runs. */
-  readonly bytes?: number;
-  /** Called when it is the task's turn. If it throws, the task fails without running. */
-  readonly beforeStart?: (() => void) | undefined;
-}
+export type { TaskOptions };
 
 interface Task extends TaskOptions {
   readonly call: TaskCall;
@@ -174,6 +168,19 @@ export class TaskThread<Tasks extends Record<keyof Tasks, (input: never) => unkn
       const { file, memoryError } = this;
       shared.add(this, { ...options, call: { file, name, input }, memoryError, resolve, reject });
     });
+  }
+
+  /** Like `run`, wherever `workers` runs tasks. `tasks` are the functions of the module. */
+  runOn<Name extends keyof Tasks>(
+    workers: Workers,
+    tasks: Tasks,
+    name: Name,
+    input: Parameters<Tasks[Name]>[0],
+    options?: TaskOptions,
+  ): Promise<ReturnType<Tasks[Name]>> {
+    const work = tasks[name] as (argument: typeof input) => ReturnType<Tasks[Name]>;
+    const inThread = (): Promise<ReturnType<Tasks[Name]>> => this.run(name, input, options);
+    return workers.run({ ...options, work, input, memoryError: this.memoryError, inThread });
   }
 
   /** Ends the thread unless it has tasks. A later task starts a new one. */

@@ -1,25 +1,18 @@
 /** Wipes, rolls back and corrupts disks, whether or not the cluster can tolerate it. */
-import { MemoryStoreFactory } from '@barnabas/store';
 import type { RoleNode } from '../cluster/nodes/role-node.js';
 import { isLiveLog } from './census.js';
 import { ProductionBroker } from './nodes.js';
 import type { CarelessWorld } from './world.js';
 
-interface Volume {
-  readonly files: MemoryStoreFactory;
-  readonly metadataCopies: ReadonlyMap<string, Buffer>;
-}
-
 export function wipe(world: CarelessWorld, node: RoleNode): void {
-  replace(world, node, 'wiped', { files: new MemoryStoreFactory(), metadataCopies: new Map() });
+  replace(world, node, 'wiped', () => node.wipeDisk());
 }
 
 /** Takes a snapshot now, and restores it later. */
 export function rollBack(world: CarelessWorld, node: RoleNode): void {
-  const metadataCopies = new Map(node instanceof ProductionBroker ? node.metadataCopies.objects : []);
-  const volume = { files: node.disk.files.snapshot(), metadataCopies };
+  const restore = node.snapshotDisk();
   world.trace.note(`  operator: snapshot of ${node.name}`);
-  world.scheduleFault(world.rng.between(500, 20_000), 'rollback', () => replace(world, node, 'rolled back', volume));
+  world.scheduleFault(world.rng.between(500, 20_000), 'rollback', () => replace(world, node, 'rolled back', restore));
 }
 
 /** Flips a bit in the last byte of a stored entry, which a checksum covers. */
@@ -43,21 +36,14 @@ export function corrupt(world: CarelessWorld, broker: ProductionBroker): void {
   );
 }
 
-function replace(
-  world: CarelessWorld,
-  node: RoleNode,
-  how: 'wiped' | 'rolled back',
-  { files, metadataCopies }: Volume,
-): void {
+function replace(world: CarelessWorld, node: RoleNode, how: 'wiped' | 'rolled back', replaceDisk: () => void): void {
   // A command has the disk mounted.
   if (node.kind === 'controller' && node.isAbsent) return;
   world.note(`${node.kind}s ${how}`, node.name);
   world.superseded.delete(node.name);
   node.losePower(false);
   node.disk.wasRestored ||= how === 'rolled back';
-  if (!(node instanceof ProductionBroker)) return node.disk.files.restore(files);
+  if (!(node instanceof ProductionBroker)) return replaceDisk();
   if (how === 'wiped') node.rollbacks.onWiped();
-  world.damage(node, () => node.disk.files.restore(files), how === 'rolled back');
-  node.metadataCopies.objects.clear();
-  for (const [name, bytes] of metadataCopies) node.metadataCopies.objects.set(name, bytes);
+  world.damage(node, replaceDisk, how === 'rolled back');
 }

@@ -3,7 +3,6 @@ import type { createBroker } from '@barnabas/broker';
 import type { createController } from '@barnabas/controller';
 import { openLogDisks } from '@barnabas/log';
 import type { LogManager, PartitionLog } from '@barnabas/log';
-import { MemoryObjects } from '@barnabas/store';
 import type { Disk } from '@barnabas/store';
 import type { ClusterEnvironment } from '../cluster/environment.js';
 import { BrokerNode } from '../cluster/nodes/broker-node.js';
@@ -13,8 +12,6 @@ import type { Append } from './ledger.js';
 import { RecentRollbacks } from './recent-rollbacks.js';
 
 export class ProductionBroker extends BrokerNode {
-  /** Part of the disk: wiped and rolled back with it. */
-  readonly metadataCopies = new MemoryObjects();
   readonly rollbacks = new RecentRollbacks(this.id);
   /** The disk generation that the current process found when it started. */
   initialGeneration = 0;
@@ -35,8 +32,6 @@ export class ProductionBroker extends BrokerNode {
 
   protected override roleOptions(factory: Disk): Partial<Parameters<typeof createBroker>[0]> {
     return {
-      metadataCopies: this.metadataCopies,
-      reservesProducerIds: true,
       openLogs: async (options) => {
         const limits = { ...options.limits, ...(!this.env.hasJournals && { journalBytes: 0 }) };
         const real = await openLogDisks({ ...options, factory, limits });

@@ -6,7 +6,6 @@
  *
  *   restore   a broker does not serve from an older copy until the controller has stopped relying on it
  */
-import type { MemoryStoreFactory } from '@barnabas/store';
 import { Violation } from '../kernel/violation.js';
 import type { Cluster } from './cluster.js';
 import type { BrokerNode } from './nodes/broker-node.js';
@@ -29,13 +28,13 @@ export class DiskRestores {
     const shadows = () =>
       [...truth.partitions()].map(({ topicId, partition }) => truth.replica(broker.id, topicId, partition));
     const copies = new Map(shadows().map((log) => [log, new ReplicaLog().restore(log)]));
-    this.#later(broker, (copy) => {
+    this.#later(broker, (restoreCopy) => {
       // The generation that is being written may be in the copy already.
       if ((this.cluster.image?.brokers.get(broker.id)?.diskGeneration ?? 0) <= generation + 1) {
         if (broker.isServing && rng.chance(0.3)) broker.stop(1000);
         return false;
       }
-      this.#restore(broker, copy);
+      this.#restore(broker, restoreCopy);
       for (const log of shadows()) log.restore(copies.get(log) ?? new ReplicaLog()).isRestored = true;
       const { logDirectoryId } = this.cluster.image?.brokers.get(broker.id) ?? {};
       this.cluster.watch((image) => {
@@ -56,36 +55,36 @@ export class DiskRestores {
     const { rng, controllers } = this.cluster;
     const controller = rng.pick(controllers);
     if (!controller.isServing) return;
-    this.#later(controller, (copy) => {
+    this.#later(controller, (restoreCopy) => {
       const leader = this.cluster.activeController?.status;
       const isCaughtUp = controllers.every(
         ({ status }) => status?.term === leader?.term && status?.lastIndex === leader?.lastIndex,
       );
       if (leader === undefined || controller.isActive || !isCaughtUp) return false;
       if (leader.voters.some(({ matchIndex }) => matchIndex < leader.lastIndex)) return false;
-      this.#restore(controller, copy);
+      this.#restore(controller, restoreCopy);
       return true;
     });
   }
 
   /** Copies the node's disk now, and calls `restore` from time to time until it returns true. */
-  #later(node: BrokerNode | ControllerNode, restore: (copy: MemoryStoreFactory) => boolean): void {
+  #later(node: BrokerNode | ControllerNode, restore: (restoreCopy: () => void) => boolean): void {
     const { cluster } = this;
     if (this.#pending.has(node.name)) return;
     this.#pending.add(node.name);
-    const copy = node.disk.files.snapshot();
+    const restoreCopy = node.snapshotDisk();
     const attempt = (): void => {
-      if (restore(copy)) this.#pending.delete(node.name);
+      if (restore(restoreCopy)) this.#pending.delete(node.name);
       else cluster.scheduleFault(RETRY_MS, 'restore', attempt);
     };
     cluster.scheduleFault(cluster.rng.between(100, 3000), 'restore', attempt);
   }
 
-  #restore(node: BrokerNode | ControllerNode, copy: MemoryStoreFactory): void {
+  #restore(node: BrokerNode | ControllerNode, restoreCopy: () => void): void {
     this.cluster.trace.note(`  ${node.name} is restored from an older copy`);
     this.cluster.counters.count(`${node.kind}s restored`);
     node.losePower(false);
-    node.disk.files.restore(copy);
+    restoreCopy();
     node.disk.wasRestored = true;
   }
 }

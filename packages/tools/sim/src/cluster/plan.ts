@@ -5,6 +5,8 @@ import { controllerConfig } from '@barnabas/controller';
 import type { ControllerConfig } from '@barnabas/controller';
 import type { DiskLatency } from '../disk/simulated-disk.js';
 import type { Rng } from '../kernel/rng.js';
+import { planLoad } from './load.js';
+import type { LoadPlan } from './load.js';
 import type { NetworkPlan } from './network/network.js';
 import { planTopics } from './topics.js';
 import type { TopicRequirement, TopicPlan } from './topics.js';
@@ -63,6 +65,7 @@ export interface ClusterPlan {
   /** The maximum drift of a machine's clock, as a fraction. */
   readonly maxDrift: number;
   readonly network: NetworkPlan;
+  readonly load: LoadPlan;
   readonly idleCloseMs: number;
   /** Without node.id, which each machine adds. */
   readonly controllerConfig: ControllerConfig;
@@ -96,6 +99,7 @@ export function planCluster(rng: Rng, needs: readonly RunRequirement[]): Cluster
     },
     idleCloseMs: rng.between(500, 10_000),
     ...nodeConfigs(rng, controllers),
+    load: planLoad(rng),
   };
 }
 

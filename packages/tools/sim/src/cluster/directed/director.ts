@@ -11,6 +11,7 @@ import type { Events, ScenarioRun } from '../../kernel/scenario-run.js';
 import { audit } from '../checks/audit.js';
 import { ClientProcess } from '../clients/client-process.js';
 import { Cluster } from '../cluster.js';
+import { NO_LOAD } from '../load.js';
 import { planCluster } from '../plan.js';
 import type { ClusterPlan } from '../plan.js';
 import type { ClusterBug } from '../injected-bugs/injected-bug.js';
@@ -194,6 +195,7 @@ function planDirected(rng: Rng, { maxLagMs = NEVER_MS }: DirectedScenario): Clus
   const topic = { name: TOPIC, partitions: 2, replicationFactor: 3, config: {} };
   return {
     ...base,
+    load: NO_LOAD,
     controllers: 1,
     brokers: 3,
     topics: [{ ...topic, isRelaxed: false, isUnclean: false, isDeletable: false }],

@@ -3,7 +3,6 @@
  * third replica lags. The unclean election that the brokers advise must lose nothing.
  */
 import { present } from '@barnabas/common';
-import { MemoryStoreFactory } from '@barnabas/store';
 import { Violation } from '../../kernel/violation.js';
 import { ReplicaLog } from '../truth/replica-log.js';
 import type { DirectedScenario } from './director.js';
@@ -27,7 +26,7 @@ export const offlineCompleteReplica: DirectedScenario = {
     second.stop(100);
     await director.until('broker 2 has stopped', () => second.isDown);
     second.losePower(false);
-    second.disk.files.restore(new MemoryStoreFactory());
+    second.wipeDisk();
     cluster.truth.replica(2, topicId, 0).restore(new ReplicaLog()).isRestored = true;
     second.start();
     first.disk.heal();

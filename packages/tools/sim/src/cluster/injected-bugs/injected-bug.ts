@@ -3,7 +3,7 @@
  * the simulator can enable one. Each exists to prove that a checker can fail.
  */
 import type { GroupCoordinatorOptions, ReplicaNode, ReplicaPartition } from '@barnabas/broker/parts';
-import type { Clock, Timers } from '@barnabas/common';
+import type { Clock, ServerTimers } from '@barnabas/common';
 import type { ControllerConfig, ControllerRuntime } from '@barnabas/controller';
 import type { LogManager } from '@barnabas/log';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -41,8 +41,8 @@ export interface ClusterBug {
   logs?(logs: LogManager, context: BugContext): LogManager;
   /** A replica, after every event. */
   replica?(replica: ReplicaPartition, context: BugContext): void;
-  /** The timers of a node. */
-  timers?(timers: Timers, clock: Clock): Timers;
+  /** Replaces parts of a node's timers. */
+  timers?(timers: ServerTimers, clock: Clock): Partial<ServerTimers>;
   /** The options of a broker's group coordinator. */
   coordinator?(options: GroupCoordinatorOptions, context: BugContext): GroupCoordinatorOptions;
   /** A message as it arrives. */

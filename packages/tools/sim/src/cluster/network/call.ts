@@ -1,8 +1,12 @@
 /** One call over a connection, from its first packet until both ends have finished. */
+import type { MemoryAccount, MemoryBudget } from '@barnabas/common';
+import type { StreamMemory } from '@barnabas/rpc';
 import { callContext, deadlineExceeded, cancelledByCaller, unimplementedMethod } from '@barnabas/rpc/transport';
 import type { OutgoingCall, Route } from '@barnabas/rpc/transport';
+import type { Counters } from '../../kernel/counters.js';
 import type { Scope } from '../../kernel/scheduler.js';
 import { ClientEnd, ServerEnd } from './call-endpoints.js';
+import { CallMemory } from './call-memory.js';
 import { Pipe } from './pipe.js';
 import type { PipeOptions, Packet } from './pipe.js';
 
@@ -10,6 +14,7 @@ import type { PipeOptions, Packet } from './pipe.js';
 export interface Listener {
   readonly scope: Scope;
   readonly routes: ReadonlyMap<string, Route>;
+  readonly memory: MemoryBudget;
 }
 
 /** A message in flight, which checks can read and injected bugs can alter. */
@@ -31,6 +36,9 @@ export interface CallOptions {
   /** Called when a packet reaches the server's machine. Returns the connection's process if it is still listening. */
   readonly atServer: () => Listener | 'rejected' | 'unreachable';
   readonly atClient: () => boolean;
+  /** The connection's account with the server's budget. */
+  readonly accountAt: (budget: MemoryBudget) => MemoryAccount;
+  readonly counters: Counters;
   /** Called when this side learns that the connection is dead. */
   readonly onReset: (side: 'client' | 'server') => void;
   readonly onEnded: () => void;
@@ -41,6 +49,8 @@ export class Call {
   server: ServerEnd | undefined;
   readonly toServer: Pipe;
   readonly toClient: Pipe;
+  #serverScope: Scope | undefined;
+  #memory: CallMemory | undefined;
   #isClientOver = false;
   #isServerOver = false;
 
@@ -58,6 +68,7 @@ export class Call {
       to: serverName,
       deliver: (packet, onConsumed) => this.#atServer(packet, onConsumed),
       onDrained: () => this.client.drained(),
+      onAborted: () => this.#cancelWaitingRequest(),
     });
     this.toClient = new Pipe({
       ...pipe,
@@ -66,6 +77,7 @@ export class Call {
       to: client.name,
       deliver: (packet, onConsumed) => this.#atClient(packet, onConsumed),
       onDrained: () => this.server?.drained(),
+      onBytes: () => this.#chargeUnsent(),
     });
     this.client = this.#makeClient();
     const { requestType, requestStream } = call.method;
@@ -119,11 +131,27 @@ export class Call {
       return onConsumed();
     }
     target.scope.whenRunning(() => {
-      if (packet.kind === 'open') this.#begin(target, packet.bytes);
-      else if (packet.kind === 'reset') this.parts.onReset('server');
+      if (packet.kind === 'open') return this.#begin(target, packet.bytes, onConsumed);
+      if (packet.kind === 'message' && this.#memory !== undefined && !this.#isServerOver) {
+        return this.#memory.reserve(packet.bytes.length, () => {
+          this.server?.arrive(packet);
+          this.#memory?.releaseRequest();
+          onConsumed();
+        });
+      }
+      if (packet.kind === 'reset') this.parts.onReset('server');
       else this.server?.arrive(packet);
       onConsumed();
     });
+  }
+
+  /** A reset does not wait for flow control, so it overtakes a request that is waiting for memory. */
+  #cancelWaitingRequest(): void {
+    if (this.#memory?.isWaiting === true) this.server?.lost();
+  }
+
+  #chargeUnsent(): void {
+    this.#serverScope?.whenRunning(() => this.#memory?.responses.setUnsent(this.toClient.bytes));
   }
 
   #atClient(packet: Packet, onConsumed: () => void): void {
@@ -135,12 +163,12 @@ export class Call {
     });
   }
 
-  #begin({ scope, routes }: Listener, bytes: Uint8Array | undefined): void {
+  #begin({ scope, routes, memory: budget }: Listener, bytes: Uint8Array | undefined, onConsumed: () => void): void {
     const { call } = this;
     const route = routes.get(call.name);
     if (route === undefined) {
       this.toClient.push({ kind: 'status', error: unimplementedMethod(call.name) });
-      return;
+      return onConsumed();
     }
     const { requestType, responseType } = route.method;
     const end = new ServerEnd({
@@ -153,32 +181,51 @@ export class Call {
       onReceive: (message) => this.#onReceive(message, true),
       onEnded: () => {
         this.#isServerOver = true;
+        memory.close();
         this.#finishIfBothEnded();
       },
     });
-    this.server = end;
+    const { accountAt, counters } = this.parts;
+    const memory = new CallMemory({
+      budget,
+      account: accountAt(budget),
+      route,
+      counters,
+      reject: (error) => end.end(error),
+    });
+    [this.server, this.#serverScope, this.#memory] = [end, scope, memory];
     const request = (): unknown => this.#onReceive(requestType.decode(bytes ?? new Uint8Array()), true);
-    if (route.kind === 'unary') this.#runUnary(route, end, request);
-    else route.stream(end, request, this.#context(end));
+    memory.reserve(bytes?.length ?? 0, () => {
+      if (route.kind === 'unary') this.#runUnary(route, end, request);
+      else {
+        route.stream(end, request, this.#context(end, memory.responses));
+        memory.releaseRequest();
+      }
+      onConsumed();
+    });
   }
 
   #runUnary(route: Route, end: ServerEnd, request: () => unknown): void {
     end.handle({ onMessage() {}, onClose() {} });
     void route.unary(request, this.#context(end)).then(
       (response) => {
+        this.#memory?.releaseRequest();
         end.write(response);
         end.end();
       },
-      (error: unknown) => end.end(route.classify(error)),
+      (error: unknown) => {
+        this.#memory?.releaseRequest();
+        end.end(route.classify(error));
+      },
     );
   }
 
-  #context(end: ServerEnd) {
+  #context(end: ServerEnd, memory?: StreamMemory) {
     const { call, parts } = this;
     const headers = (): ReadonlyMap<string, string> =>
       new Map(Object.entries(call.headers).map(([name, value]) => [name.toLowerCase(), value]));
     return callContext(
-      { method: call.name, peer: parts.client.name, timeoutMs: call.timeoutMs, headers },
+      { method: call.name, peer: parts.client.name, timeoutMs: call.timeoutMs, headers, memory },
       end.cancellation,
     );
   }

@@ -3,6 +3,7 @@
  * with it. Each side detects the loss of its peer independently, after its own delay. Messages in flight may still
  * arrive in the meantime.
  */
+import type { MemoryAccount, MemoryBudget } from '@barnabas/common';
 import type { OutgoingCall } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
 import { Call } from './call.js';
@@ -24,11 +25,12 @@ export class Connection {
   readonly #broken = new Set<Side>();
   /** Set when the first packet arrives. */
   #server: Listener | undefined;
+  #account: MemoryAccount | undefined;
 
   constructor(
     readonly client: { readonly host: Host; readonly scope: Scope },
     readonly serverHost: Host,
-    private readonly parts: Pick<CallOptions, 'pipe' | 'onReceive'>,
+    private readonly parts: Pick<CallOptions, 'pipe' | 'onReceive' | 'counters'>,
     /** Called when data is sent to a machine without power, so that the connection will never get a response. */
     private readonly onLost: () => void,
   ) {}
@@ -58,6 +60,7 @@ export class Connection {
       serverName: this.serverHost.name,
       atServer: () => this.#atServer(),
       atClient: () => !this.#broken.has('client') && !scope.isOver,
+      accountAt: (budget) => this.#accountAt(budget),
       onReset: (side) => this.breakSide(side),
       onEnded: () => this.#calls.delete(call),
     };
@@ -70,6 +73,7 @@ export class Connection {
   breakSide(side: Side): void {
     if (this.#broken.has(side)) return;
     this.#broken.add(side);
+    if (side === 'server') this.#account?.close();
     for (const call of this.#calls) {
       if (side === 'client') {
         call.client.lost();
@@ -90,6 +94,11 @@ export class Connection {
       if (death === 'kill') out.abort('reset');
       else out.lose();
     }
+  }
+
+  #accountAt(budget: MemoryBudget): MemoryAccount {
+    const { name } = this.client.host;
+    return (this.#account ??= budget.account({ protocol: 'grpc', address: name, principal: '', clientId: name }));
   }
 
   #atServer(): Listener | 'rejected' | 'unreachable' {

@@ -5,7 +5,7 @@
  * Owns the hosts, connections and links. The nemesis chooses the faults.
  */
 import { present } from '@barnabas/common';
-import type { Logger } from '@barnabas/common';
+import type { Logger, MemoryBudget } from '@barnabas/common';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import { cancelledByCaller, routesOf } from '@barnabas/rpc/transport';
 import type { OutgoingCall, StreamEnd, Transport, TransportFinder } from '@barnabas/rpc/transport';
@@ -43,9 +43,15 @@ export class Network {
     return host;
   }
 
-  listen(host: Host, scope: Scope, services: readonly ServiceRegistration[], logger: Logger): void {
+  listen(
+    host: Host,
+    scope: Scope,
+    services: readonly ServiceRegistration[],
+    logger: Logger,
+    memory: MemoryBudget,
+  ): void {
     const routes = routesOf(services, { interceptors: [], logger, onFault: (fault) => this.sim.fail(fault) });
-    host.listener = { scope, routes: new Map(routes.map((route) => [route.name, route])) };
+    host.listener = { scope, memory, routes: new Map(routes.map((route) => [route.name, route])) };
     host.isOff = false;
   }
 
@@ -121,8 +127,11 @@ export class Network {
     if (existing !== undefined) return existing;
     const { sim, links, onReceive, plan } = this;
     const pipe = { scheduler: sim.scheduler, rng: sim.rng, links, fullAtBytes: plan.fullAtBytes };
-    const connection: Connection = new Connection({ host, scope }, serverHost, { pipe, onReceive }, () =>
-      this.#watch(connection, 'client'),
+    const connection: Connection = new Connection(
+      { host, scope },
+      serverHost,
+      { pipe, onReceive, counters: sim.counters },
+      () => this.#watch(connection, 'client'),
     );
     this.#connections.push(connection);
     this.#watch(connection, 'client');

@@ -36,6 +36,10 @@ export interface PipeOptions {
   readonly deliver: (packet: Packet, onConsumed: () => void) => void;
   /** Called when a writer under backpressure may resume. */
   readonly onDrained: () => void;
+  /** Called when `bytes` has changed because a packet was sent or has arrived. */
+  readonly onBytes?: (bytes: number) => void;
+  /** Called when the writer has aborted the call. */
+  readonly onAborted?: () => void;
 }
 
 interface InFlightPacket {
@@ -73,6 +77,7 @@ export class Pipe {
     this.#bytes += sizeOf(packet);
     this.#scheduleDelivery();
     this.#needsDrain ||= this.#bytes >= fullAtBytes;
+    if (packet.kind === 'message') this.parts.onBytes?.(this.#bytes);
     return !this.#needsDrain;
   }
 
@@ -84,6 +89,7 @@ export class Pipe {
     this.#isPaused = false;
     this.push({ kind });
     this.#hasLost = true;
+    this.parts.onAborted?.();
   }
 
   /** Drops packets like abort(), without notifying the reader. */
@@ -133,6 +139,7 @@ export class Pipe {
       return;
     }
     this.#bytes -= sizeOf(head.packet);
+    this.parts.onBytes?.(this.#bytes);
     deliver(head.packet, () => {
       this.#isDeliveryScheduled = false;
       this.#emitDrainIfReady();

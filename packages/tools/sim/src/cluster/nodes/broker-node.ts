@@ -9,6 +9,7 @@ import { hasValueFiles } from '../../disk/mounted-value-files.js';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { Role } from '@barnabas/rpc';
+import { MemoryObjects } from '@barnabas/store';
 import type { Disk } from '@barnabas/store';
 import { checkingIntactLogs } from '../checks/intact-logs.js';
 import { checkingReadErrors } from '../checks/read-errors.js';
@@ -17,6 +18,8 @@ import { RoleNode } from './role-node.js';
 import type { ProcessDependencies } from './role-node.js';
 
 export class BrokerNode extends RoleNode {
+  /** Part of the disk: wiped and rolled back with it. */
+  readonly metadataCopies = new MemoryObjects();
   #node: ReplicaNode | undefined;
   #source: MetadataSource | undefined;
   #logs: LogManager | undefined;
@@ -38,6 +41,22 @@ export class BrokerNode extends RoleNode {
     return this.#source?.image;
   }
 
+  override snapshotDisk(): () => void {
+    const restoreFiles = super.snapshotDisk();
+    const { objects } = this.metadataCopies;
+    const copies = [...objects];
+    return () => {
+      restoreFiles();
+      objects.clear();
+      for (const [name, bytes] of copies) objects.set(name, bytes);
+    };
+  }
+
+  override wipeDisk(): void {
+    super.wipeDisk();
+    this.metadataCopies.objects.clear();
+  }
+
   protected make({ environment, connector, files }: ProcessDependencies): Role {
     const { plan, bug } = this.env;
     const factory = bug.files?.(files, this.env) ?? files;
@@ -45,6 +64,8 @@ export class BrokerNode extends RoleNode {
       config: { ...plan.brokerConfig, 'node.id': this.id, 'broker.rack': `rack-${this.id % 2}` },
       environment,
       connector,
+      metadataCopies: this.metadataCopies,
+      reservesProducerIds: true,
       ...(bug.objects && { objects: bug.objects }),
       openLogs: (options) => this.#openLogs(options, factory),
       coordinator: (options) => bug.coordinator?.(options, this.env) ?? options,

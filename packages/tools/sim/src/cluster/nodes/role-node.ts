@@ -2,22 +2,24 @@
  * A machine that runs one role. Its disk and host name persist across process restarts. It does only the work of a
  * composition root: serve, start, watch `failed`, and stop.
  */
-import { DiskMonitor, messageOf, noMetrics } from '@barnabas/common';
+import { DiskMonitor, MemoryBudget, messageOf, noMetrics } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
-import type { Connector, Environment, Role } from '@barnabas/rpc';
+import type { Connector, Environment, Role, ServerEnvironment } from '@barnabas/rpc';
+import { MemoryStoreFactory } from '@barnabas/store';
 import { isTransient } from '../../disk/disk-errors.js';
 import { MountedFactory } from '../../disk/mounted-factory.js';
 import { SimulatedDisk } from '../../disk/simulated-disk.js';
 import { Scope } from '../../kernel/scheduler.js';
 import type { ClusterEnvironment } from '../environment.js';
 import type { Host } from '../network/host.js';
+import { SimulatedSlicer, SimulatedWorkers } from './event-loop.js';
 import { MachineClock } from './machine-clock.js';
 import { simulatedLogger } from './simulated-logger.js';
 
 /** The dependencies of one process of a role. */
 export interface ProcessDependencies {
-  readonly environment: Environment;
+  readonly environment: ServerEnvironment;
   readonly connector: Connector;
   readonly files: MountedFactory;
 }
@@ -25,6 +27,7 @@ export interface ProcessDependencies {
 export interface NodeProcess {
   readonly scope: Scope;
   readonly role: Role;
+  readonly memory: MemoryBudget;
   isServing: boolean;
   isStopping: boolean;
 }
@@ -86,11 +89,13 @@ export abstract class RoleNode {
     const { network } = this.env;
     this.#incarnationCount += 1;
     const scope = new Scope(this.env.scheduler, `${this.name}#${this.#incarnationCount}`);
-    const role = this.make(this.#dependenciesOf(scope));
-    const process: NodeProcess = { scope, role, isServing: false, isStopping: false };
+    const dependencies = this.#dependenciesOf(scope);
+    const { memory } = dependencies.environment;
+    const role = this.make(dependencies);
+    const process: NodeProcess = { scope, role, memory, isServing: false, isStopping: false };
     this.#process = process;
     const port = this.kind === 'controller' ? 7800 : 7700;
-    network.listen(this.host, scope, role.services, simulatedLogger(this.env, this.name));
+    network.listen(this.host, scope, role.services, simulatedLogger(this.env, this.name), memory);
     role.failed.catch((error: unknown) => this.#onEnded(process, error));
     role.start({ host: this.name, port }).then(
       () => {
@@ -133,6 +138,16 @@ export abstract class RoleNode {
     this.disk.losePower(holes);
   }
 
+  /** Copies everything that the machine stores. The result restores the copy. */
+  snapshotDisk(): () => void {
+    const copy = this.disk.files.snapshot();
+    return () => this.disk.files.restore(copy);
+  }
+
+  wipeDisk(): void {
+    this.disk.files.restore(new MemoryStoreFactory());
+  }
+
   /** The dependencies of a command that runs on this machine. */
   commandDependencies(scope: Scope): ProcessDependencies {
     this.host.isOff = false;
@@ -147,11 +162,16 @@ export abstract class RoleNode {
     const { env, host } = this;
     const logger = simulatedLogger(env, this.name);
     const { clock } = this;
-    const timers = clock.timers(scope);
+    const { budgetBytes, longSteps } = env.plan.load;
+    const ownTimers = clock.timers(scope);
+    const memory = new MemoryBudget(budgetBytes, ownTimers);
+    const slicer = new SimulatedSlicer(env, scope, longSteps);
+    const timers = { ...ownTimers, slicer, workers: new SimulatedWorkers(env, scope, memory) };
     return {
       environment: {
         clock,
-        timers: env.bug.timers?.(timers, clock) ?? timers,
+        timers: { ...timers, ...env.bug.timers?.(timers, clock) },
+        memory,
         random: env.rng,
         logger,
         metrics: noMetrics,
