@@ -83,6 +83,16 @@ export function sleep(timers: Timers, delayMs: number, signal?: AbortSignal): Pr
   });
 }
 
+/** Runs `callback` every `intervalMs` until the timer is cancelled, which the callback itself may do. */
+export function every(timers: Timers, intervalMs: number, callback: () => void): Timer {
+  const tick = (): void => {
+    timer = timers.after(intervalMs, tick);
+    callback();
+  };
+  let timer = timers.after(intervalMs, tick);
+  return { cancel: () => timer.cancel() };
+}
+
 /** A clock and timers that advance only on request. Due timers run in order of deadline, then of creation. */
 export class VirtualTime implements Clock, ServerTimers {
   readonly slicer = timelessSlicer();

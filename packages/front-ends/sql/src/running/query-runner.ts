@@ -34,8 +34,14 @@ export interface QueryRunnerParts {
   /** Whether a query's output topic is mirrored from another cluster, or is about to be. Default: none is. */
   readonly isMirrored?: (topic: string) => boolean;
   readonly stateDirectory: string;
+  /** Replaces LevelDB and the file system, in the simulator. */
+  readonly disk?: QueryDisk;
   readonly timers: Timers;
   readonly logger: Logger;
+}
+
+export interface QueryDisk extends Pick<StreamsOptions, 'stores' | 'processId'> {
+  readonly removeDirectory: (directory: string) => Promise<void>;
 }
 
 /** A query's status on this node. */
@@ -54,6 +60,8 @@ const BUSY_COMMIT_MS = 2_500;
 /** Retries for about a minute in total, which the group's last member may need to leave. */
 const CLEAN_UP_TRIES = 65;
 const CLEAN_UP_PAUSE_MS = { first: 50, longest: 1_000 };
+
+const LOCAL_DISK: QueryDisk = { removeDirectory: (directory) => rm(directory, { recursive: true, force: true }) };
 
 export const applicationOf = ({ relation, query }: Definition): string =>
   `sql-${relation.topic.slice(0, 120)}-${query?.id ?? ''}`;
@@ -117,7 +125,7 @@ export class QueryRunner {
 
   /** Removes a stopped query's group, internal topics and local state. */
   async cleanUp(definition: Definition): Promise<void> {
-    const { client, stateDirectory, timers, logger } = this.parts;
+    const { client, stateDirectory, timers, logger, disk = LOCAL_DISK } = this.parts;
     const id = applicationOf(definition);
     await this.#end(id);
     const admin = client.admin();
@@ -129,7 +137,7 @@ export class QueryRunner {
         });
         const topics = (await admin.listTopics()).map(({ name }) => name).filter((name) => name.startsWith(`${id}-`));
         if (topics.length > 0) await admin.deleteTopics(topics);
-        await rm(path.join(stateDirectory, id), { recursive: true, force: true });
+        await disk.removeDirectory(path.join(stateDirectory, id));
         return;
       } catch (error) {
         if (remaining === 1) {
@@ -240,7 +248,8 @@ class RunningQuery {
     if (wanted === undefined)
       throw new BarnabasError('INVALID_REQUEST', 'The stored definition does not contain a query');
     const builder = new StreamsBuilder();
-    const { schemas, clientOptions, stateDirectory } = this.parts;
+    const { schemas, clientOptions, stateDirectory, disk = LOCAL_DISK } = this.parts;
+    const { removeDirectory: _, ...storage } = disk;
     const planned = plan(wanted, {
       builder,
       catalog: this.catalog,
@@ -253,6 +262,7 @@ class RunningQuery {
       applicationId: applicationOf(this.definition),
       client: clientOptions,
       stateDir: stateDirectory,
+      ...storage,
       // Otherwise the last records of a stopping query would recreate a deleted topic.
       allowAutoCreateTopics: false,
       processingGuarantee: 'exactly_once_v2',

@@ -124,7 +124,8 @@ export class TopicTable implements Table {
         await producer.close(1_000);
         if (!isProducerReplaced(error) || tries === MAX_ATTEMPTS) throw error;
         // Add jitter, because two workers that retry at the same time would fence each other again.
-        await sleep(this.#options.client.router.environment.timers, Math.random() * BACKOFF_MS * tries);
+        const { timers, random } = this.#options.client.router.environment;
+        await sleep(timers, random.float() * BACKOFF_MS * tries);
       }
     }
     await this.refresh();

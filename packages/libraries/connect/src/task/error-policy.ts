@@ -2,8 +2,7 @@
  * Handles records that cannot be converted, transformed or stored, according to errors.retry.*, errors.tolerance and
  * errors.log.*. An error that is not tolerated fails the task.
  */
-import { toError } from '@barnabas/common';
-import { sleepUnlessAborted } from '@barnabas/common/system';
+import { sleep, toError } from '@barnabas/common';
 import { COMMON_KEYS } from '../config/connector-keys.js';
 import { ConfigReader } from '../config/keys.js';
 import { SchemaPending } from '../converters/converter.js';
@@ -48,7 +47,9 @@ export class ErrorPolicy {
   readonly #logs: boolean;
   readonly #logsRecords: boolean;
 
-  constructor(private readonly run: Pick<TaskRun, 'config' | 'signal' | 'listener' | 'count'>) {
+  constructor(
+    private readonly run: Pick<TaskRun, 'config' | 'signal' | 'listener' | 'count' | 'clock' | 'timers' | 'random'>,
+  ) {
     const read = new ConfigReader(COMMON_KEYS, run.config);
     this.#timeoutMs = read.number('errors.retry.timeout');
     this.#maxMs = read.number('errors.retry.delay.max.ms');
@@ -59,18 +60,18 @@ export class ErrorPolicy {
 
   /** Retries `work` once a missing schema has arrived, and after retriable errors until the retry timeout expires. */
   async retry<T>(work: () => T, first: unknown): Promise<T> {
-    const { signal, count } = this.run;
+    const { signal, count, clock, timers, random } = this.run;
     let error = first;
-    const endMs = this.#timeoutMs < 0 ? Number.POSITIVE_INFINITY : Date.now() + this.#timeoutMs;
-    const backoff = newBackoff(FIRST_RETRY_MS, this.#maxMs);
+    const endMs = this.#timeoutMs < 0 ? Number.POSITIVE_INFINITY : clock.now() + this.#timeoutMs;
+    const backoff = newBackoff(FIRST_RETRY_MS, this.#maxMs, random);
     for (;;) {
       const cause = error instanceof StageError ? error.error : error;
-      const remainingMs = endMs - Date.now();
+      const remainingMs = endMs - clock.now();
       // An unavailable registry is not a record error, so the task fails and restarts.
       if (cause instanceof SchemaPending) await cause.arrived;
       else if (!isRetriable(cause) || remainingMs <= 0 || signal.aborted) throw error;
       else {
-        await sleepUnlessAborted(Math.min(remainingMs, backoff.next()), signal);
+        await sleep(timers, Math.min(remainingMs, backoff.next()), signal);
         count('retries');
       }
       try {

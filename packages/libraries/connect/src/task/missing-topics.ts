@@ -1,5 +1,6 @@
 /** Reports in a sink task's status that its topics do not exist. The consumer itself waits for them silently. */
 import type { Admin } from '@barnabas/client';
+import type { Timer, Timers } from '@barnabas/common';
 import { TopicPattern } from '@barnabas/protocol';
 
 const CHECK_INTERVAL_MS = 5_000;
@@ -7,10 +8,11 @@ const CHECK_INTERVAL_MS = 5_000;
 /** Returns a function that stops the checks. They end by themselves once every topic has been seen. */
 export function watchMissingTopics(
   admin: Pick<Admin, 'listTopics'>,
+  timers: Timers,
   wanted: readonly string[] | { readonly pattern: string },
   report: (text: string | undefined) => void,
 ): () => void {
-  let timer: NodeJS.Timeout | undefined;
+  let timer: Timer | undefined;
   let isStopped = false;
   const check = async (): Promise<void> => {
     const topics = await admin.listTopics({ internal: true }).catch(() => undefined);
@@ -20,12 +22,12 @@ export function watchMissingTopics(
       report(text);
       if (text === undefined) return;
     }
-    timer = setTimeout(() => void check(), CHECK_INTERVAL_MS);
+    timer = timers.after(CHECK_INTERVAL_MS, () => void check());
   };
   void check();
   return () => {
     isStopped = true;
-    clearTimeout(timer);
+    timer?.cancel();
   };
 }
 

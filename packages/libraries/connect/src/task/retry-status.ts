@@ -2,6 +2,7 @@
  * Reports in a running task's status the operation that it is retrying or waiting for. Repeated messages are reported
  * once. A message remains briefly after the task recovers, so that intermittent failures are visible too.
  */
+import type { Timer, Timers } from '@barnabas/common';
 
 /**
  * The source of a retry: the runtime's calls to the task, the connector's own requests and connections, or a sink
@@ -14,9 +15,10 @@ const HOLD_MS = 10_000;
 export class RetryStatus {
   readonly #texts = new Map<RetryingPart, string>();
   #reported: string | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
 
   constructor(
+    private readonly timers: Timers,
     private readonly report: (text: string | undefined) => void,
     private readonly holdMs = HOLD_MS,
   ) {}
@@ -27,7 +29,7 @@ export class RetryStatus {
     else this.#texts.set(part, text);
     const [now] = this.#texts.values();
     if (now === undefined) {
-      if (this.#reported !== undefined) this.#timer ??= setTimeout(() => this.#publish(undefined), this.holdMs);
+      if (this.#reported !== undefined) this.#timer ??= this.timers.after(this.holdMs, () => this.#publish(undefined));
       return;
     }
     this.end();
@@ -35,7 +37,7 @@ export class RetryStatus {
   }
 
   end(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#timer = undefined;
   }
 

@@ -5,8 +5,7 @@
  * Calls to the task are serialized: `put` never overlaps with the `open` and `close` calls of a rebalance.
  */
 import type { BarnabasClient, Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
-import { formatPartition, messageOf, toError } from '@barnabas/common';
-import { sleepUnlessAborted } from '@barnabas/common/system';
+import { formatPartition, messageOf, sleep, toError } from '@barnabas/common';
 import type { GivenPartition, SinkRecord, SinkTask, TopicPartitionOffset } from '../api.js';
 import { SINK_KEYS } from '../config/connector-keys.js';
 import { ConfigReader } from '../config/keys.js';
@@ -47,7 +46,7 @@ export class SinkRun {
   /** Records that were written to the target system or reported. */
   readonly #taken = new WeakSet<SinkRecord>();
   #line: Promise<unknown> = Promise.resolve();
-  #flushedAtMs = performance.now();
+  #flushedAtMs: number;
 
   constructor(
     run: TaskRun,
@@ -55,12 +54,13 @@ export class SinkRun {
     private readonly task: SinkTask,
   ) {
     this.#run = run;
+    this.#flushedAtMs = run.clock.monotonic();
     const { spec, config } = run;
     this.#converters = makeConverters(config, spec.workerConfig);
     this.#transform = makeTransforms(config);
     this.#policy = new ErrorPolicy(run);
     this.#deadLetters = new DeadLetters(client, spec, config, run.count);
-    this.#backoff = newBackoff(FIRST_RETRY_MS, Number(config['errors.retry.delay.max.ms'] ?? 60_000));
+    this.#backoff = newBackoff(FIRST_RETRY_MS, Number(config['errors.retry.delay.max.ms'] ?? 60_000), run.random);
     this.#consumer = client.consumer({
       autoOffsetReset: 'earliest',
       isolationLevel: 'read_committed',
@@ -90,7 +90,9 @@ export class SinkRun {
     });
     signal.addEventListener('abort', () => this.#consumer.wakeup(), { once: true });
     this.#run.started();
-    const stopWatching = watchMissingTopics(this.client.admin(), topics, (text) => retrying.set('topics', text));
+    const stopWatching = watchMissingTopics(this.client.admin(), this.#run.timers, topics, (text) =>
+      retrying.set('topics', text),
+    );
     try {
       await this.#copy();
     } catch (error) {
@@ -115,7 +117,7 @@ export class SinkRun {
       else this.#consumer.pause(this.#consumer.assignment());
       const records = await this.#consumer.poll(POLL_MS);
       if (records.length > 0) await this.#enqueue(() => this.#putAll(records));
-      if (performance.now() - this.#flushedAtMs >= this.#run.settings.offsetFlushIntervalMs || !gate.isOpen) {
+      if (this.#run.clock.monotonic() - this.#flushedAtMs >= this.#run.settings.offsetFlushIntervalMs || !gate.isOpen) {
         await this.#enqueue(() => this.#flush());
       }
     }
@@ -194,11 +196,11 @@ export class SinkRun {
   async #deliver(batch: readonly SinkRecord[]): Promise<void> {
     const { signal, listener, count, retrying } = this.#run;
     for (let remainingRecords = batch; remainingRecords.length > 0; ) {
-      const startedMs = performance.now();
+      const startedMs = this.#run.clock.monotonic();
       try {
         await this.task
           .put(remainingRecords)
-          .finally(() => count('putSeconds', (performance.now() - startedMs) / 1_000));
+          .finally(() => count('putSeconds', (this.#run.clock.monotonic() - startedMs) / 1_000));
         count('sent', remainingRecords.length);
         break;
       } catch (error) {
@@ -211,7 +213,7 @@ export class SinkRun {
         const description = `Retrying put with ${remainingRecords.length === batch.length ? 'the same records' : 'the remaining records'}`;
         listener.onLog('warn', `${description}: ${String(error)}`);
         retrying.set('runtime', `retrying put: ${messageOf(error)}`);
-        await sleepUnlessAborted(this.#backoff.afterEnd(performance.now()), signal);
+        await sleep(this.#run.timers, this.#backoff.afterEnd(this.#run.clock.monotonic()), signal);
       }
     }
     retrying.set('runtime');
@@ -219,7 +221,7 @@ export class SinkRun {
 
   /** Runs even if there were no new records, because a target may complete buffered data on a timer. */
   async #flush(): Promise<void> {
-    this.#flushedAtMs = performance.now();
+    this.#flushedAtMs = this.#run.clock.monotonic();
     if (this.#owned.size === 0) return;
     const safe = (await this.task.flush?.()) ?? [...this.#put.values()];
     const offsets = safe.filter(
@@ -228,7 +230,7 @@ export class SinkRun {
     );
     if (offsets.length === 0) return;
     const { count } = this.#run;
-    const startedMs = performance.now();
+    const startedMs = this.#run.clock.monotonic();
     try {
       await this.#consumer.commit(
         offsets.map(({ topic, partition, offset }) => ({ topic, partition, offset: Number(offset) })),
@@ -238,7 +240,7 @@ export class SinkRun {
       throw error;
     }
     count('commits');
-    count('commitSeconds', (performance.now() - startedMs) / 1_000);
+    count('commitSeconds', (this.#run.clock.monotonic() - startedMs) / 1_000);
     for (const partitionOffset of offsets)
       this.#committed.set(formatPartition(partitionOffset), partitionOffset.offset);
   }

@@ -1,7 +1,7 @@
 /** Runs a source task: polls it, transforms and converts its records, and writes them with their offsets. */
 import type { BarnabasClient, Producer, ProducerRecord } from '@barnabas/client';
-import { messageOf } from '@barnabas/common';
-import { sleepUnlessAborted } from '@barnabas/common/system';
+import { messageOf, sleep } from '@barnabas/common';
+import type { Backoff } from '@barnabas/common';
 import type { SourceRecord, SourceTask } from '../api.js';
 import { SOURCE_KEYS } from '../config/connector-keys.js';
 import { ConfigReader } from '../config/keys.js';
@@ -48,7 +48,7 @@ export class SourceRun {
   readonly #producer: Producer;
   readonly #writer: SourceWriter;
   readonly #topics = new Set<string>();
-  readonly #backoff = newBackoff(FIRST_RETRY_MS, MAX_RETRY_MS);
+  readonly #backoff: Backoff;
   readonly #sizes: RecordSizes;
   #offsets = new Map<string, SourceOffset>();
 
@@ -60,6 +60,7 @@ export class SourceRun {
     this.#run = run;
     const { spec, settings, config } = run;
     this.#settings = settings;
+    this.#backoff = newBackoff(FIRST_RETRY_MS, MAX_RETRY_MS, run.random);
     this.#converters = makeConverters(config, spec.workerConfig);
     this.#transform = makeTransforms(config);
     this.#policy = new ErrorPolicy(run);
@@ -81,6 +82,8 @@ export class SourceRun {
       isTransactional,
       intervalMs: isTransactional ? transactionalIntervalMs : settings.offsetFlushIntervalMs,
       count: run.count,
+      clock: run.clock,
+      timers: run.timers,
     });
   }
 
@@ -148,16 +151,16 @@ export class SourceRun {
   }
 
   async #poll(): Promise<readonly SourceRecord[]> {
-    const { signal, listener, count, retrying } = this.#run;
+    const { signal, listener, count, retrying, clock, timers } = this.#run;
     for (;;) {
       try {
-        const startedMs = performance.now();
+        const startedMs = clock.monotonic();
         // A source that is waiting for data may ignore its signal.
         const records = await raceWithAbort(this.task.poll(), this.#writer.failed);
         count('polled', records.length);
-        if (records.length > 0) count('pollSeconds', (performance.now() - startedMs) / 1_000);
+        if (records.length > 0) count('pollSeconds', (clock.monotonic() - startedMs) / 1_000);
         retrying.set('runtime');
-        if (records.length === 0 && performance.now() - startedMs < IDLE_MS) await sleepUnlessAborted(IDLE_MS, signal);
+        if (records.length === 0 && clock.monotonic() - startedMs < IDLE_MS) await sleep(timers, IDLE_MS, signal);
         return records;
       } catch (error) {
         if (signal.aborted) return [];
@@ -166,7 +169,7 @@ export class SourceRun {
         count('retries');
         listener.onLog('warn', `Failed to poll, retrying: ${String(error)}`);
         retrying.set('runtime', `retrying poll: ${messageOf(error)}`);
-        await sleepUnlessAborted(this.#backoff.afterEnd(performance.now()), signal);
+        await sleep(timers, this.#backoff.afterEnd(clock.monotonic()), signal);
       }
     }
   }

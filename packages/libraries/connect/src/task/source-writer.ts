@@ -12,6 +12,7 @@
  */
 import type { Producer, ProducerRecord } from '@barnabas/client';
 import { toError } from '@barnabas/common';
+import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { SourceRecord } from '../api.js';
 import type { Count } from './task-counters.js';
 import { offsetRecord, partitionId } from '../storage/source-offsets.js';
@@ -27,6 +28,8 @@ export interface SourceWriterOptions {
   /** The commit interval in milliseconds. With 0, a transaction commits as soon as its batches are sent. */
   readonly intervalMs: number;
   readonly count: Count;
+  readonly clock: Clock;
+  readonly timers: Timers;
 }
 
 /** If `produced` is undefined, the record is dropped but the offset still advances. */
@@ -47,7 +50,7 @@ export class SourceWriter {
   #failure: Error | undefined;
   readonly #failed = new AbortController();
   #isOpen = false;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   /** Serializes operations, so that a timed commit never overlaps a batch write. */
   #tail: Promise<void> = Promise.resolve();
 
@@ -77,7 +80,7 @@ export class SourceWriter {
           if (!this.#producer.writable) await this.#producer.drained();
         }
         if (this.#options.intervalMs === 0) await this.#commit();
-        else this.#timer ??= setTimeout(() => this.#commitInTime(), this.#options.intervalMs);
+        else this.#timer ??= this.#options.timers.after(this.#options.intervalMs, () => this.#commitInTime());
       }
     } finally {
       this.#isSending = false;
@@ -114,7 +117,7 @@ export class SourceWriter {
 
   /** Stops without committing anything further. */
   async abandon(): Promise<void> {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#fail(new Error('The task has stopped'));
     await this.#tail;
     if (this.#isOpen) await this.#producer.abortTransaction().catch(() => undefined);
@@ -149,11 +152,11 @@ export class SourceWriter {
   }
 
   async #commit(): Promise<void> {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#timer = undefined;
     if (this.#uncommitted.length === 0) return;
-    const { count } = this.#options;
-    const startedMs = performance.now();
+    const { count, clock } = this.#options;
+    const startedMs = clock.monotonic();
     try {
       await this.#commitOffsets();
     } catch (error) {
@@ -161,7 +164,7 @@ export class SourceWriter {
       throw error;
     }
     count('commits');
-    count('commitSeconds', (performance.now() - startedMs) / 1_000);
+    count('commitSeconds', (clock.monotonic() - startedMs) / 1_000);
     this.#committed.push(...this.#uncommitted);
     this.#uncommitted = [];
     this.#offsets = new Map<string, SourceRecord>();

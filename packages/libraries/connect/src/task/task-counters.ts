@@ -1,6 +1,7 @@
 /**
  * Task counters. Totals are sent to the worker periodically, because each report from a task thread costs a message.
  */
+import type { Timer, Timers } from '@barnabas/common';
 
 export const COUNTS = [
   'polled',
@@ -27,18 +28,21 @@ const REPORT_INTERVAL_MS = 500;
 
 export class TaskCounter {
   #counts: Counts = {};
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
 
-  constructor(private readonly report: (counts: Counts) => void) {}
+  constructor(
+    private readonly timers: Timers,
+    private readonly report: (counts: Counts) => void,
+  ) {}
 
   readonly add: Count = (name, amount = 1) => {
     if (amount === 0) return;
     this.#counts[name] = (this.#counts[name] ?? 0) + amount;
-    this.#timer ??= setTimeout(() => this.flush(), REPORT_INTERVAL_MS);
+    this.#timer ??= this.timers.after(REPORT_INTERVAL_MS, () => this.flush());
   };
 
   flush(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#timer = undefined;
     if (Object.keys(this.#counts).length > 0) this.report(this.#counts);
     this.#counts = {};

@@ -1,12 +1,14 @@
 /** Runs a task once in the calling thread, from startup until it stops or fails. */
 import { BarnabasClient } from '@barnabas/client';
 import { toError } from '@barnabas/common';
+import type { Timer } from '@barnabas/common';
 import type { Connector, SinkTask, SourceTask } from '../api.js';
 import { allKeys } from '../config/all-keys.js';
 import { taskSecurity } from '../config/client-options.js';
 import { withDefaults } from '../config/keys.js';
 import { redactor, referencesIn, resolveSecrets } from '../config/secrets.js';
 import { workerSettings } from '../config/worker-keys.js';
+import { environmentOf } from '../environment.js';
 import { rewordError } from '../errors.js';
 import { TaskCounter } from './task-counters.js';
 import { Gate } from './task-waits.js';
@@ -56,10 +58,16 @@ async function run(
   ]);
   const references = await referencesIn({ ...spec.taskConfig, ...spec.connectorConfig }, settings.providers);
   const redact = redactor(keys, { ...taskConfig, ...config }, references);
-  const counter = new TaskCounter((counts) => parts.listener.onCounts(counts));
-  const retrying = new RetryStatus((text) => parts.listener.onRetrying(text === undefined ? text : redact(text)));
+  const { clock, timers, random } = environmentOf(spec.client);
+  const counter = new TaskCounter(timers, (counts) => parts.listener.onCounts(counts));
+  const retrying = new RetryStatus(timers, (text) =>
+    parts.listener.onRetrying(text === undefined ? text : redact(text)),
+  );
   const taskRun: TaskRun = {
     ...parts,
+    clock,
+    timers,
+    random,
     retrying,
     count: counter.add,
     listener: { ...parts.listener, onLog: (level, message) => parts.listener.onLog(level, redact(message)) },
@@ -93,12 +101,12 @@ async function work(taskRun: TaskRun, connector: Connector): Promise<void> {
     (stopping ??= task
       .stop()
       .catch((error: unknown) => listener.onLog('warn', `Failed to stop the task cleanly: ${String(error)}`)));
-  const timers: NodeJS.Timeout[] = [];
+  const timers: Timer[] = [];
   const onStop = () => {
     // Calling `stop` may unblock a poll that ignores the signal.
-    timers.push(setTimeout(() => void end(), STOP_HINT_MS));
+    timers.push(taskRun.timers.after(STOP_HINT_MS, () => void end()));
     // If the cluster is unreachable, nothing more can be committed. Closing the client fails the pending requests.
-    timers.push(setTimeout(() => void client.close(0), taskRun.settings.stopTimeoutMs));
+    timers.push(taskRun.timers.after(taskRun.settings.stopTimeoutMs, () => void client.close(0)));
   };
   signal.addEventListener('abort', onStop, { once: true });
   try {
@@ -113,7 +121,7 @@ async function work(taskRun: TaskRun, connector: Connector): Promise<void> {
     }
   } finally {
     await end();
-    for (const timer of timers) clearTimeout(timer);
+    for (const timer of timers) timer.cancel();
     await client.close(CLOSE_MS);
   }
 }

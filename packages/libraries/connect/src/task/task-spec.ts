@@ -1,6 +1,7 @@
 /** Describes a task as plain data that can be passed to a thread, along with the task's events and controls. */
 import type { Connector, ConnectorConfig } from '../api.js';
 import type { ClientSettings, WorkerSettings } from '../config/worker-keys.js';
+import type { Environment } from '../environment.js';
 import type { Count, Counts } from './task-counters.js';
 import type { Gate } from './task-waits.js';
 import type { RetryStatus } from './retry-status.js';
@@ -40,7 +41,7 @@ export interface RunningTask {
 }
 
 /** The context shared by source and sink runs. */
-export interface TaskRun {
+export interface TaskRun extends Environment {
   readonly spec: TaskSpec;
   readonly settings: WorkerSettings;
   /** The connector's configuration, with defaults applied and secrets resolved. */

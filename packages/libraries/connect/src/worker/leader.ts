@@ -6,13 +6,14 @@
  * latest state, and the later plan wins.
  */
 import type { BarnabasClient } from '@barnabas/client';
-import { toError } from '@barnabas/common';
-import type { Backoff, Logger } from '@barnabas/common';
+import { every, toError } from '@barnabas/common';
+import type { Backoff, Logger, Timer } from '@barnabas/common';
 import { stringifyJson } from '@barnabas/protocol';
 import { allKeys } from '../config/all-keys.js';
 import { ConfigReader, withDefaults } from '../config/keys.js';
 import { redactor, referencesIn, resolveSecrets, withReferences } from '../config/secrets.js';
 import type { WorkerSettings } from '../config/worker-keys.js';
+import type { Environment } from '../environment.js';
 import { traceOf } from '../errors.js';
 import { newBackoff } from '../backoff.js';
 import { transactionalIdOf } from '../task/source-runner.js';
@@ -23,7 +24,7 @@ import { makePlan, taskId } from './task-assignment.js';
 import type { Plugins } from './plugins.js';
 import { unusedKeys } from './validation.js';
 
-export interface LeaderParts {
+export interface LeaderParts extends Environment {
   readonly members: Members;
   readonly connectors: ConnectorTable;
   readonly status: StatusTable;
@@ -40,7 +41,7 @@ interface Attempt {
   readonly version: string;
   readonly failures: number;
   readonly backoff: Backoff;
-  /** The time of the next attempt, on the performance.now() clock. Infinite while an attempt is in progress. */
+  /** The time of the next attempt, on the monotonic clock. Infinite while an attempt is in progress. */
   readonly nextMs: number;
 }
 
@@ -49,10 +50,10 @@ export class Leader {
   #pass: Promise<void> | undefined;
   #isDue = false;
   #isEnded = false;
-  #timer: NodeJS.Timeout;
+  readonly #timer: Timer;
 
   constructor(private readonly parts: LeaderParts) {
-    this.#timer = setInterval(() => this.reconcile(), CHECK_INTERVAL_MS);
+    this.#timer = every(parts.timers, CHECK_INTERVAL_MS, () => this.reconcile());
   }
 
   /** Re-evaluates the state after a change. */
@@ -64,7 +65,7 @@ export class Leader {
 
   async close(): Promise<void> {
     this.#isEnded = true;
-    clearInterval(this.#timer);
+    this.#timer.cancel();
     await this.#pass;
   }
 
@@ -88,16 +89,18 @@ export class Leader {
   // --- task configurations ---
 
   #computeAllTaskConfigs(): void {
-    const { connectors } = this.parts;
+    const { connectors, clock, random } = this.parts;
     for (const name of connectors.names()) {
       const stored = connectors.connector(name);
       if (stored === undefined || connectors.tasks(name) !== undefined || connectors.targetState(name) === 'STOPPED')
         continue;
       const attempt = this.#attempts.get(name);
       const isNew = attempt?.version !== stored.version;
-      if (!isNew && performance.now() < attempt.nextMs) continue;
+      if (!isNew && clock.monotonic() < attempt.nextMs) continue;
       const { restartMs, mostRestartMs } = this.parts.settings;
-      const { failures, backoff } = isNew ? { failures: 0, backoff: newBackoff(restartMs, mostRestartMs) } : attempt;
+      const { failures, backoff } = isNew
+        ? { failures: 0, backoff: newBackoff(restartMs, mostRestartMs, random) }
+        : attempt;
       const next = { version: stored.version, failures, backoff, nextMs: Number.POSITIVE_INFINITY };
       this.#attempts.set(name, next);
       void this.#computeTaskConfigs(name, stored, next);
@@ -105,7 +108,7 @@ export class Leader {
   }
 
   async #computeTaskConfigs(name: string, { properties, version }: StoredConnector, attempt: Attempt): Promise<void> {
-    const { connectors, status, members, plugins, settings } = this.parts;
+    const { connectors, status, members, plugins, settings, clock } = this.parts;
     let redact = (text: string): string => text;
     try {
       const { connector } = plugins.get(properties['connector.class'] ?? '');
@@ -138,7 +141,7 @@ export class Leader {
     } catch (thrown) {
       const pauseMs = attempt.backoff.next();
       const failures = attempt.failures + 1;
-      this.#attempts.set(name, { ...attempt, failures, nextMs: performance.now() + pauseMs });
+      this.#attempts.set(name, { ...attempt, failures, nextMs: clock.monotonic() + pauseMs });
       const failed = {
         state: 'FAILED',
         worker: members.worker,
@@ -146,7 +149,7 @@ export class Leader {
         failures,
       };
       await status.table
-        .put({ [KEYS.connectorStatus(name)]: { ...failed, restartAtMs: Date.now() + pauseMs } })
+        .put({ [KEYS.connectorStatus(name)]: { ...failed, restartAtMs: clock.now() + pauseMs } })
         .catch(() => undefined);
     }
   }

@@ -94,9 +94,9 @@ export class GroupMembers implements Members {
             error: error.message,
             action: 'none: the worker rejoins automatically',
           });
-          setTimeout(() => {
+          client.router.environment.timers.after(RETRY_DELAY_MS, () => {
             if (!this.#isEnded) this.#membership = this.#join();
-          }, RETRY_DELAY_MS).unref();
+          });
         },
       },
     );

@@ -2,13 +2,13 @@
  * The connector queries and updates behind the REST API and the CLI. Any worker in a group can serve them: updates are
  * written to the shared tables, where the affected workers pick them up.
  */
-import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { sleep } from '@barnabas/common';
 import { stringifyJson } from '@barnabas/protocol';
 import type { ConnectorConfig, SourcePosition } from '../api.js';
 import { allKeys } from '../config/all-keys.js';
 import type { KeyReport } from '../config/keys.js';
 import { withoutPasswords, withPasswordsOf } from '../config/secrets.js';
+import { randomId } from '../environment.js';
 import { badRequest, conflict, notFound } from '../errors.js';
 import type { Changes } from '../storage/table.js';
 import type { Level } from './loggers.js';
@@ -242,7 +242,7 @@ export class Operations {
         newest = complete();
         if (stringifyJson(newest) !== stringifyJson(checked)) return {};
         const isSame = stringifyJson(connectors.connector(name)?.properties) === stringifyJson(newest);
-        return isSame ? more : { ...more, [KEYS.connector(name)]: { properties: newest, version: randomUUID() } };
+        return isSame ? more : { ...more, [KEYS.connector(name)]: { properties: newest, version: this.#newId() } };
       });
       // If a concurrent update intervened, validate the combined result again.
       if (stringifyJson(newest) === stringifyJson(checked)) return;
@@ -285,12 +285,12 @@ export class Operations {
     if (chosen.some((task) => !all.includes(task))) throw notFound(`Unknown task: ${name}-${chosen.join(',')}`);
     await this.worker.connectors.table.update(() => {
       const marks = Object.fromEntries(all.map((task) => [task, this.worker.connectors.restartMark(name, task)]));
-      for (const task of chosen) marks[task] = randomUUID();
+      for (const task of chosen) marks[task] = this.#newId();
       if (selection.tasks !== undefined && selection.tasks.length > 0) return { [KEYS.restart(name)]: marks };
       if (selection.onlyFailed === true && chosen.length === 0) return {};
       // Restarting the connector itself regenerates its task configurations, which picks up changes in its source.
       const { properties } = this.#requireConnector(name);
-      return { [KEYS.restart(name)]: marks, [KEYS.connector(name)]: { properties, version: randomUUID() } };
+      return { [KEYS.restart(name)]: marks, [KEYS.connector(name)]: { properties, version: this.#newId() } };
     });
     const before = this.status(name);
     return {
@@ -338,6 +338,7 @@ export class Operations {
 
   async #withoutTasks(name: string, work: () => Promise<void>): Promise<void> {
     const { connectors, status } = this.worker;
+    const { clock, timers } = this.worker.client.router.environment;
     const hold = (worker: string | null) =>
       connectors.table.update(() => {
         const holder = connectors.table.get(KEYS.held(name)) as { readonly worker: string } | undefined;
@@ -352,11 +353,11 @@ export class Operations {
           const stored = status.task(name, task);
           return stored !== undefined && isActive(stored) && this.#isAlive(stored);
         });
-      const deadline = performance.now() + STOP_TIMEOUT_MS;
+      const deadline = clock.monotonic() + STOP_TIMEOUT_MS;
       while (isRunning()) {
-        if (performance.now() > deadline)
+        if (clock.monotonic() > deadline)
           throw conflict(`Timed out waiting for the tasks of connector ${name} to stop. Retry later.`);
-        await sleep(CHECK_INTERVAL_MS);
+        await sleep(timers, CHECK_INTERVAL_MS);
       }
       await work();
     } finally {
@@ -365,6 +366,10 @@ export class Operations {
   }
 
   // --- helpers ---
+
+  #newId(): string {
+    return randomId(this.worker.client.router.environment.random);
+  }
 
   #requireConnector(name: string, message = `Connector ${name} not found`) {
     const stored = this.worker.connectors.connector(name);

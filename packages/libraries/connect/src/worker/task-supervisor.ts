@@ -4,9 +4,9 @@
  *
  * `setDesired` may be called at any time, and the latest call wins. Runs of a task never overlap on one worker.
  */
-import { toError } from '@barnabas/common';
+import { sleep, toError } from '@barnabas/common';
 import type { Backoff } from '@barnabas/common';
-import { sleepUnlessAborted } from '@barnabas/common/system';
+import type { Environment } from '../environment.js';
 import { traceOf } from '../errors.js';
 import { newBackoff } from '../backoff.js';
 import type { RunningTask, TaskListener, TaskSpec } from '../task/task-spec.js';
@@ -23,7 +23,7 @@ export interface DesiredTask {
   readonly isPaused: boolean;
 }
 
-export interface SupervisorPorts {
+export interface SupervisorPorts extends Environment {
   /** Resolves when no task of another division runs, or the signal is aborted. */
   prepare(wanted: DesiredTask, signal: AbortSignal): Promise<void>;
   start(spec: TaskSpec, listener: TaskListener): RunningTask;
@@ -53,7 +53,7 @@ export class TaskSupervisor {
     wanted: DesiredTask,
   ) {
     this.#desiredTask = wanted;
-    this.#backoff = newBackoff(ports.restartMs, ports.maxRestartMs);
+    this.#backoff = newBackoff(ports.restartMs, ports.maxRestartMs, ports.random);
     this.done = this.#keep();
   }
 
@@ -67,10 +67,11 @@ export class TaskSupervisor {
   }
 
   async #keep(): Promise<void> {
+    const { clock, timers } = this.ports;
     for (let desired = this.#desiredTask; desired !== undefined; desired = this.#desiredTask) {
       this.#changed = new AbortController();
       const { signal } = this.#changed;
-      const startedMs = performance.now();
+      const startedMs = clock.monotonic();
       try {
         await this.#run(desired, signal);
         this.#failures = 0;
@@ -82,8 +83,8 @@ export class TaskSupervisor {
           this.#last = { state: 'UNASSIGNED' };
           continue;
         }
-        if (performance.now() - startedMs > this.ports.maxRestartMs) this.#failures = 0;
-        const pauseMs = this.#backoff.afterEnd(performance.now());
+        if (clock.monotonic() - startedMs > this.ports.maxRestartMs) this.#failures = 0;
+        const pauseMs = this.#backoff.afterEnd(clock.monotonic());
         this.#failures += 1;
         this.ports.onFailure();
         this.#report({
@@ -91,9 +92,9 @@ export class TaskSupervisor {
           restartMark: desired.restartMark,
           trace: traceOf(toError(thrown)),
           failures: this.#failures,
-          restartAtMs: Date.now() + pauseMs,
+          restartAtMs: clock.now() + pauseMs,
         });
-        await sleepUnlessAborted(pauseMs, signal);
+        await sleep(timers, pauseMs, signal);
       }
     }
   }

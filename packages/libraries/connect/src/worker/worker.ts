@@ -4,16 +4,17 @@
  *
  * A task reassigned to this worker starts once its previous worker has reported it stopped or has left the group.
  */
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { BarnabasClient } from '@barnabas/client';
-import { noMetrics, silentLogger } from '@barnabas/common';
+import { noMetrics, silentLogger, sleep } from '@barnabas/common';
 import type { Logger, Metrics } from '@barnabas/common';
-import { sleepUnlessAborted } from '@barnabas/common/system';
 import { stringifyJson } from '@barnabas/protocol';
 import type { ConnectorConfig, ConnectorModule } from '../api.js';
 import { ConfigReader } from '../config/keys.js';
 import { providersOf } from '../config/providers.js';
 import { resolveSecrets } from '../config/secrets.js';
+import { environmentOf, randomId } from '../environment.js';
+import type { Environment } from '../environment.js';
 import { ConnectMetrics } from '../metrics.js';
 import { clientSettings, WORKER_KEYS, workerSettings } from '../config/worker-keys.js';
 import type { ClientSettings, WorkerSettings } from '../config/worker-keys.js';
@@ -64,6 +65,7 @@ export class Worker {
   readonly loggers = new Loggers();
   readonly metrics: ConnectMetrics;
   readonly #options: WorkerOptions;
+  readonly #environment: Environment;
   readonly #clientSettings: ClientSettings;
   readonly #logger: Logger;
   readonly #members: Members;
@@ -85,6 +87,7 @@ export class Worker {
     },
   ) {
     this.#options = options;
+    this.#environment = environmentOf(parts.clientSettings);
     this.metrics = new ConnectMetrics(options.metrics ?? noMetrics);
     this.client = parts.client;
     this.settings = parts.settings;
@@ -93,7 +96,7 @@ export class Worker {
     this.#logger = this.loggers.wrap(options.logger ?? silentLogger);
     this.connectors = new ConnectorTable(parts.connectorTable);
     this.status = new StatusTable(parts.statusTable);
-    const worker = `${options.address}#${randomUUID()}`;
+    const worker = `${options.address}#${randomId(this.#environment.random)}`;
     this.#members = options.isDistributed
       ? new GroupMembers({
           client: this.client,
@@ -105,6 +108,7 @@ export class Worker {
         })
       : standaloneMembers(worker);
     this.#leader = new Leader({
+      ...this.#environment,
       client: this.client,
       settings: this.settings,
       members: this.#members,
@@ -179,7 +183,7 @@ export class Worker {
       await this.#members.leave();
     })();
     const timeoutMs = this.settings.stopTimeoutMs + LEAVE_MS;
-    await Promise.race([ending, sleepUnlessAborted(timeoutMs, closing.signal)]);
+    await Promise.race([ending, sleep(this.#environment.timers, timeoutMs, closing.signal)]);
     closing.abort();
     await Promise.all([this.connectors.table.close(), this.status.table.close()]);
     await this.client.close(CLOSE_MS);
@@ -265,7 +269,7 @@ export class Worker {
     while (!signal.aborted) {
       await Promise.all([this.connectors.table.refresh(), this.status.table.refresh()]);
       if (!this.status.tasksOf(spec.connector).some((task) => task !== spec.task && isOther(task))) return;
-      await sleepUnlessAborted(CHECK_INTERVAL_MS, signal);
+      await sleep(this.#environment.timers, CHECK_INTERVAL_MS, signal);
     }
   }
 
@@ -280,6 +284,7 @@ export class Worker {
     const topics = new Set(this.status.topics(connector));
     const supervisor = new TaskSupervisor(
       {
+        ...this.#environment,
         prepare: async (wanted, signal) => {
           await reported;
           await this.#waitForTaskConfigs(wanted, signal);
@@ -292,7 +297,9 @@ export class Worker {
         onTopic: (topic) => {
           if (topics.has(topic)) return;
           topics.add(topic);
-          const used = { topic: { name: topic, connector, task: number, discoverTimestamp: Date.now() } };
+          const used = {
+            topic: { name: topic, connector, task: number, discoverTimestamp: this.#environment.clock.now() },
+          };
           void this.status.table.put({ [KEYS.topic(connector, topic)]: used }).catch(() => undefined);
         },
         onLog: (level, message) => this.#log(task.spec, level, message),
@@ -330,7 +337,9 @@ export class Worker {
     const { connectors } = this;
     const renewed = connectors.table.update((): Changes => {
       const stored = connectors.connector(spec.connector);
-      return stored === undefined ? {} : { [KEYS.connector(spec.connector)]: { ...stored, version: randomUUID() } };
+      return stored === undefined
+        ? {}
+        : { [KEYS.connector(spec.connector)]: { ...stored, version: randomId(this.#environment.random) } };
     });
     renewed.catch((error: unknown) =>
       this.#log(spec, 'warn', `Failed to request task reconfiguration: ${String(error)}`),
@@ -348,7 +357,7 @@ export class Worker {
           action: 'check the error if it persists',
         });
     } else {
-      const restartAt = new Date(restartAtMs ?? Date.now()).toISOString();
+      const restartAt = new Date(restartAtMs ?? this.#environment.clock.now()).toISOString();
       const action = 'check the error; the task restarts automatically';
       this.#logger.warn('Task failed', { ...facts, error: trace, failures, restartAt, action });
     }

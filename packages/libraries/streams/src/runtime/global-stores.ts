@@ -1,6 +1,7 @@
 /** Keeps global tables up to date. Every instance reads their topics in full, without a consumer group. */
 import type { BarnabasClient, Consumer } from '@barnabas/client';
-import { toError } from '@barnabas/common';
+import { every, toError } from '@barnabas/common';
+import type { Timer, Timers } from '@barnabas/common';
 import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';
 import type { StateStore } from '../state/stores.js';
@@ -37,6 +38,7 @@ class GlobalTable {
     readonly task: StreamTask,
     private readonly states: ReadonlyMap<string, DiskState>,
     private readonly consumer: Consumer,
+    private readonly timers: Timers,
     private readonly onEnd: (error: unknown) => void,
   ) {}
 
@@ -47,7 +49,7 @@ class GlobalTable {
     const ends = await this.consumer.endOffsets(all);
     const isCurrent = () =>
       all.every((partition, index) => positionOf(this.consumer, partition) >= (ends[index]?.offset ?? 0));
-    let checkTimer: NodeJS.Timeout | undefined;
+    let checkTimer: Timer | undefined;
     const current = new Promise<void>((resolve, reject) => {
       const resolveIfCurrent = () => {
         if (isCurrent()) resolve();
@@ -57,10 +59,10 @@ class GlobalTable {
         this.onEnd(error);
       });
       // The last offsets may be transaction markers, which produce no batch.
-      checkTimer = setInterval(resolveIfCurrent, POLL_MS);
+      checkTimer = every(this.timers, POLL_MS, resolveIfCurrent);
       resolveIfCurrent();
     });
-    await current.finally(() => clearInterval(checkTimer));
+    await current.finally(() => checkTimer?.cancel());
   }
 
   async close(): Promise<void> {
@@ -124,6 +126,7 @@ export class GlobalStores {
 
   async #table(subTopology: SubTopology): Promise<GlobalTable> {
     const { applicationId, client, stateDir, stores, processingGuarantee, onFailure, onEnd } = this.parts;
+    const { clock, timers } = client.router.environment;
     const states = new Map<string, DiskState>();
     for (const { name } of subTopology.stores) {
       const state = await DiskState.open(await stores.open(`${stateDir}/${applicationId}/global/${name}`));
@@ -144,13 +147,13 @@ export class GlobalStores {
       globalStore: () => undefined,
       output: () => undefined,
       partitionsOf: () => 1,
-      now: () => Date.now(),
+      now: () => clock.now(),
       onFailure: (failed) => handleFailure(failed, onFailure, undefined).decision,
     });
     task.init();
     const isolationLevel = processingGuarantee === 'exactly_once_v2' ? 'read_committed' : 'read_uncommitted';
     const consumer = client.consumer({ autoOffsetReset: 'earliest', isolationLevel });
-    const table = new GlobalTable(task, states, consumer, onEnd);
+    const table = new GlobalTable(task, states, consumer, timers, onEnd);
     this.#tables.push(table);
     return table;
   }

@@ -4,6 +4,8 @@
  */
 import type { BarnabasClient, TopicPartition } from '@barnabas/client';
 import { countRecordsFrom, totalRecords } from '@barnabas/client/internals';
+import { every } from '@barnabas/common';
+import type { Timer } from '@barnabas/common';
 import type { StateStoreFactory } from '@barnabas/store';
 import type { StateStore } from '../state/stores.js';
 import type { Topology } from '../topology/graph.js';
@@ -65,22 +67,26 @@ export class LocalState {
   readonly changelogs: Changelogs;
   readonly sources: SourceStores;
   readonly #parts: LocalStateParts;
+  readonly #now: () => number;
   readonly #stateful: readonly SubTopology[];
   readonly #standbys: Standbys;
   readonly #warmups: Warmups;
   /** The group members when last checked. */
   #members: readonly string[] = [];
-  #upkeep: NodeJS.Timeout | undefined;
+  #upkeep: Timer | undefined;
 
   constructor(parts: LocalStateParts) {
     const { topology, client, options } = parts;
+    const { clock, timers } = client.router.environment;
     this.#parts = parts;
+    this.#now = () => clock.now();
     this.directory = `${options.stateDir}/${options.applicationId}`;
     this.#stateful = topology.subTopologies().filter(({ isGlobal, stores }) => !isGlobal && stores.length > 0);
     this.changelogs = {
       reader: () => client.consumer({ autoOffsetReset: 'earliest', isolationLevel: 'read_committed' }),
       describe: (partition) => describeChangelog(client.admin(), partition),
-      now: () => Date.now(),
+      now: this.#now,
+      timers,
     };
     const isolationLevel =
       options.processingGuarantee === 'exactly_once_v2' ? 'read_committed' : ('read_uncommitted' as const);
@@ -90,7 +96,8 @@ export class LocalState {
       reader: () => client.consumer({ autoOffsetReset: 'earliest', isolationLevel }),
       describe: this.changelogs.describe,
       committed: parts.committed,
-      now: this.changelogs.now,
+      now: this.#now,
+      timers,
     });
     this.#warmups = new Warmups(options);
     this.#standbys = new Standbys({
@@ -129,7 +136,7 @@ export class LocalState {
       this.#warmups.isReady({ lag: await this.#lagOnDisk(task).catch(() => Number.POSITIVE_INFINITY) });
     const are = await Promise.all(tasks.map(isReady));
     const ready = new Set(tasks.filter((_, index) => are[index]).map(({ taskId }) => taskId));
-    this.#warmups.markReported(ready, [], Date.now());
+    this.#warmups.markReported(ready, [], this.#now());
     return this.#inputsOfAll(ready, counts);
   }
 
@@ -186,15 +193,15 @@ export class LocalState {
         locations: sub.stores.map(({ name }) => storeLocation(this.directory, taskId, name)),
       })),
     );
-    const moved = new MigratedStateCleaner(states, stores, stateCleanupDelayMs, Date.now());
+    const moved = new MigratedStateCleaner(states, stores, stateCleanupDelayMs, this.#now());
     // Failed work is retried in the next interval.
     const check = () => void this.#check(tasks, counts, me, moved).catch(() => undefined);
-    this.#upkeep = setInterval(check, MAINTENANCE_INTERVAL_MS);
+    this.#upkeep = every(this.changelogs.timers, MAINTENANCE_INTERVAL_MS, check);
   }
 
   /** Stops periodic maintenance. Call `close` once the tasks are closed. */
   stop(): void {
-    clearInterval(this.#upkeep);
+    this.#upkeep?.cancel();
     this.#upkeep = undefined;
   }
 
@@ -204,7 +211,7 @@ export class LocalState {
 
   async #check(tasks: TaskSet, counts: PartitionCounts, me: OwnMember, moved: MigratedStateCleaner): Promise<void> {
     const { numStandbyReplicas } = this.#parts.options;
-    const isDue = me.epoch() > 0 && this.#warmups.isDue(me.epoch(), Date.now());
+    const isDue = me.epoch() > 0 && this.#warmups.isDue(me.epoch(), this.#now());
     const view = isDue || numStandbyReplicas > 0 ? await this.#parts.instances.seenBy(me.name()) : undefined;
     this.#members = view?.members ?? this.#members;
     const runningNow = () => tasks.all.filter(({ isReady }) => isReady).map(({ id }) => id);
@@ -213,7 +220,7 @@ export class LocalState {
     await tasks.runExclusive(async () => {
       if (this.#upkeep === undefined) return;
       const owned = new Set(tasks.all.map(({ id }) => id));
-      const warming = isDue && view !== undefined ? this.#warmups.seen(view.epoch, incoming, Date.now()) : new Set();
+      const warming = isDue && view !== undefined ? this.#warmups.seen(view.epoch, incoming, this.#now()) : new Set();
       const expected = this.#stateful.flatMap((sub) => {
         const all = tasksOf(sub, counts);
         const standbys =
@@ -223,10 +230,10 @@ export class LocalState {
         return all.filter(({ taskId, partition }) => standbys.has(partition) || warming.has(taskId));
       });
       await this.#standbys.update(expected.filter(({ taskId }) => !owned.has(taskId)));
-      await moved.clean(new Set([...owned, ...this.#standbys.taskIds]), Date.now());
+      await moved.clean(new Set([...owned, ...this.#standbys.taskIds]), this.#now());
     });
     if (view?.members.includes(me.name()) === true && view.target.size === 0) me.onIdle();
-    const able = this.#warmups.tasksToReport(runningNow(), incoming, this.#members, Date.now());
+    const able = this.#warmups.tasksToReport(runningNow(), incoming, this.#members, this.#now());
     if (able.size > 0 && this.#upkeep !== undefined) me.takeOver(this.#inputsOfAll(able, counts));
   }
 

@@ -1,3 +1,4 @@
+import { systemTimers } from '@barnabas/common/system';
 import { BarnabasError } from '@barnabas/protocol';
 import { committedOffsets } from './membership.js';
 
@@ -22,15 +23,15 @@ test.each(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'STALE_MEMBER_EPOCH', 'UN
   'a streams instance refetches committed offsets after %s',
   async (name) => {
     const consumer = consumerWith([new BarnabasError(name, 'not now'), 5]);
-    expect(await committedOffsets(consumer, [CLICKS])).toMatchObject([{ offset: 5 }]);
+    expect(await committedOffsets(consumer, [CLICKS], systemTimers)).toMatchObject([{ offset: 5 }]);
   },
 );
 
 test('a streams instance refetches committed offsets if it was removed from the group before the response arrived', async () => {
-  expect(await committedOffsets(consumerWith(['rejoins', 5]), [CLICKS])).toMatchObject([{ offset: 5 }]);
+  expect(await committedOffsets(consumerWith(['rejoins', 5]), [CLICKS], systemTimers)).toMatchObject([{ offset: 5 }]);
 });
 
 test('a streams instance does not refetch committed offsets after a non-retriable error', async () => {
   const consumer = consumerWith([new BarnabasError('GROUP_AUTHORIZATION_FAILED', 'never'), 5]);
-  await expect(committedOffsets(consumer, [CLICKS])).rejects.toThrow('never');
+  await expect(committedOffsets(consumer, [CLICKS], systemTimers)).rejects.toThrow('never');
 });

@@ -4,8 +4,9 @@
  * Streams, a task belongs to one incarnation. Tasks of the previous one are closed without committing, and their
  * transaction is aborted.
  */
-import { setTimeout } from 'node:timers/promises';
 import type { Consumer, ConsumerGroupMetadata, OffsetAndMetadata, TopicPartition } from '@barnabas/client';
+import { sleep } from '@barnabas/common';
+import type { Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { Offsets } from './outputs.js';
 
@@ -52,6 +53,7 @@ export async function commitOffsets(consumer: Pick<Consumer, 'commit'>, offsets:
 export async function committedOffsets(
   consumer: Pick<Consumer, 'committed' | 'groupMetadata'>,
   partitions: readonly TopicPartition[],
+  timers: Timers,
 ): Promise<readonly (OffsetAndMetadata | undefined)[]> {
   for (;;) {
     const membership = membershipOf(consumer.groupMetadata());
@@ -63,7 +65,7 @@ export async function committedOffsets(
       // A transaction that is completing holds offsets for these partitions.
       const isUnstable = error instanceof BarnabasError && error.errorName === 'UNSTABLE_OFFSET_COMMIT';
       if (!isMembershipError(error) && !isUnstable) throw error;
-      await setTimeout(RETRY_DELAY_MS);
+      await sleep(timers, RETRY_DELAY_MS);
     }
   }
 }

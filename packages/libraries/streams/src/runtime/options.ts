@@ -118,6 +118,8 @@ export interface StreamsOptions {
   readonly onRestore?: (progress: RestoreProgress) => void;
   /** Opens the state stores. LevelDB is used unless a test overrides it. */
   readonly stores?: StateStoreFactory;
+  /** A unique id that outlives restarts of the instance. It is stored in `stateDir` unless a test overrides it. */
+  readonly processId?: string;
 }
 
 /** The progress of restoring one store from its changelog, as passed to `onRestore`. */

@@ -1,7 +1,7 @@
 /** Restores an on-disk store to the end of its changelog and, for a standby replica, keeps it up to date. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Consumer, ConsumerBatch, TopicPartition } from '@barnabas/client';
-import { deferred } from '@barnabas/common';
+import { deferred, sleep } from '@barnabas/common';
+import type { Timers } from '@barnabas/common';
 import { StreamsError } from '../errors.js';
 import type { DiskState, Position } from './disk-state.js';
 
@@ -23,6 +23,7 @@ export interface Changelogs {
   readonly describe: (partition: TopicPartition) => Promise<ChangelogInfo>;
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number;
+  readonly timers: Timers;
 }
 
 /** Runs records through a store's processor and writes the result, with the position after those records. */
@@ -89,7 +90,7 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
         await raceWithAbort(reader.assign([{ ...from, position: { offset: startOffset } }]), signal);
         next = batches.next();
       }
-      const read = await Promise.race([next, sleep(POLL_MS)]);
+      const read = await Promise.race([next, sleep(changelogs.timers, POLL_MS)]);
       if (read === undefined) {
         // No batch arrived. The position may still have advanced past transaction markers.
         done = Math.max(done, positionOf(reader, from));

@@ -1,4 +1,5 @@
 import { deferred } from '@barnabas/common';
+import { systemClock } from '@barnabas/common/system';
 import { MemoryStoreFactory } from '@barnabas/store';
 import type { StoreFactory } from '@barnabas/store';
 import { Serdes, StreamsBuilder } from '../index.js';
@@ -20,6 +21,7 @@ test('a task that is closed during startup leaves no store open', async () => {
   } as unknown as StoreFactory;
   const subTopology = { id: 0, stores: [{ name: 'broken' }, { name: 'late' }] };
   const task = new RunningTask({
+    clock: systemClock,
     subTopology,
     stores,
     partition: 0,
@@ -68,6 +70,7 @@ test('a commit includes the records that processors have buffered, even after as
     .to('out');
   const sent: string[] = [];
   const task = new RunningTask({
+    clock: systemClock,
     subTopology: builder.build().subTopologies()[0],
     partition: 0,
     inputs: ['in'],
@@ -111,6 +114,7 @@ test('a store that is restored from its source topic is flushed only after the o
   const describeChangelog = async () => ({ topicId: 'id', endOffset: 0, deleteRetentionMs: 1_000 });
   const stores = new MemoryStoreFactory();
   const task = new RunningTask({
+    clock: systemClock,
     subTopology: builder.build().subTopologies()[0],
     partition: 0,
     inputs: ['in'],

@@ -9,6 +9,7 @@
  *   5. stores that are restored from an input topic are written with their positions in that topic
  */
 import { toError } from '@barnabas/common';
+import type { Clock } from '@barnabas/common';
 import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';
 import type { StateReader } from '../state/state-buffer.js';
@@ -42,6 +43,7 @@ export interface RunningTaskParts {
   readonly changelogOf: (store: string) => string | undefined;
   readonly sources: SourceStores;
   readonly task: Omit<TaskParts, 'subTopology' | 'partition' | 'state'>;
+  readonly clock: Clock;
   readonly isSequential?: boolean | undefined;
   readonly onRestore: (progress: RestoreProgress) => void;
 }
@@ -160,7 +162,7 @@ export class RunningTask {
     limit: number,
     isExhausted: (topic: string) => boolean,
     isPaused = (): boolean => false,
-    startedMs = performance.now(),
+    startedMs = this.#parts.clock.monotonic(),
   ): number {
     const task = this.#task;
     if (task === undefined) return 0;
@@ -178,20 +180,20 @@ export class RunningTask {
   }
 
   isSliceOver(startedMs: number): boolean {
-    return this.#parts.isSequential === true && performance.now() - startedMs >= SLICE_MS;
+    return this.#parts.isSequential === true && this.#parts.clock.monotonic() - startedMs >= SLICE_MS;
   }
 
   /** Flushed records may start asynchronous steps, or reach other processors that buffer them. */
   async flush(): Promise<void> {
     const task = this.#task;
     if (task === undefined) return;
-    let startedMs = performance.now();
+    let startedMs = this.#parts.clock.monotonic();
     const isOver = (): boolean => this.isSliceOver(startedMs);
     do {
       await task.settled();
       if (!isOver()) continue;
       await new Promise(setImmediate);
-      startedMs = performance.now();
+      startedMs = this.#parts.clock.monotonic();
     } while (task.flush(isOver));
   }
 

@@ -7,6 +7,7 @@
  *   SS2  such a store is written after the offsets are committed, so it is never ahead of them (RunningTask)
  */
 import type { Consumer, TopicPartition } from '@barnabas/client';
+import type { Timers } from '@barnabas/common';
 import type { StoreSpec, SubTopology, TimestampExtractor } from '../topology/nodes.js';
 import { StreamTask } from '../topology/task.js';
 import type { DiskState } from './disk-state.js';
@@ -21,6 +22,7 @@ export interface SourceStoresParts {
   /** The offset that the application's group has committed; undefined if there is none. */
   readonly committed: (partition: TopicPartition) => Promise<number | undefined>;
   readonly now: () => number;
+  readonly timers: Timers;
 }
 
 export class SourceStores {
@@ -28,10 +30,11 @@ export class SourceStores {
   readonly topics: Changelogs;
 
   constructor(private readonly parts: SourceStoresParts) {
-    const { reader, describe, committed, now } = parts;
+    const { reader, describe, committed, now, timers } = parts;
     this.topics = {
       reader,
       now,
+      timers,
       describe: async (partition) => {
         const [of, endOffset = 0] = await Promise.all([describe(partition), committed(partition)]);
         return { ...of, endOffset };

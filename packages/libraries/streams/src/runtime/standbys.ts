@@ -6,7 +6,7 @@
  * which tasks it would receive if others left, and replicates only those.
  */
 import type { TopicPartition } from '@barnabas/client';
-import { sleepUnlessAborted } from '@barnabas/common/system';
+import { sleep } from '@barnabas/common';
 import type { StateStoreFactory } from '@barnabas/store';
 import { StateBuffer } from '../state/state-buffer.js';
 import type { StateStore } from '../state/stores.js';
@@ -171,7 +171,7 @@ export class Standbys {
           const replay = () => sources.replay(state, subTopology, spec, partition);
           while (!signal.aborted) {
             await restore(topics, { ...restoration, replay, isStandby: false });
-            await sleepUnlessAborted(FOLLOW_MS, signal);
+            await sleep(topics.timers, FOLLOW_MS, signal);
           }
         }
       } finally {

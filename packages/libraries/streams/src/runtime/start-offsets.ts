@@ -1,5 +1,6 @@
 /** Start offsets for partitions without a committed offset, when their source overrides the application's setting. */
 import type { Consumer, TopicPartition } from '@barnabas/client';
+import type { Timers } from '@barnabas/common';
 import { committedOffsets } from './membership.js';
 
 export type OffsetReset = 'earliest' | 'latest';
@@ -18,12 +19,13 @@ export function heldBy(
 export async function seekToStart(
   consumer: Pick<Consumer, 'assignment' | 'committed' | 'groupMetadata' | 'seekToBeginning' | 'seekToEnd'>,
   partitions: readonly TopicPartition[],
+  timers: Timers,
   /** Undefined means the application's setting, which the consumer applies itself. */
   resetOf: (topic: string) => OffsetReset | undefined,
 ): Promise<void> {
   const requested = partitions.filter(({ topic }) => resetOf(topic) !== undefined);
   if (requested.length === 0) return;
-  const committed = await committedOffsets(consumer, requested);
+  const committed = await committedOffsets(consumer, requested, timers);
   const uncommitted = requested.filter((_, index) => committed[index] === undefined);
   const seek = async (reset: OffsetReset) => {
     const wanted = heldBy(

@@ -6,8 +6,8 @@
  */
 import { BarnabasClient } from '@barnabas/client';
 import type { Consumer, RebalanceListener, TopicPartition } from '@barnabas/client';
-import { deferred, noMetrics, toError } from '@barnabas/common';
-import type { Deferred } from '@barnabas/common';
+import { deferred, every, noMetrics, toError } from '@barnabas/common';
+import type { Clock, Deferred, Timer, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
 import type { StateStoreFactory } from '@barnabas/store';
@@ -101,6 +101,8 @@ export class Streams {
   readonly #topology: Topology;
   readonly #options: StreamsOptions & typeof DEFAULTS & { readonly stores: StateStoreFactory };
   readonly #client: BarnabasClient;
+  readonly #clock: Clock;
+  readonly #timers: Timers;
   readonly #names: TopicNames;
   readonly #localState: LocalState;
   readonly #queries: Queries;
@@ -122,8 +124,8 @@ export class Streams {
   #tasks: TaskSet | undefined;
   #consumer: Consumer | undefined;
   #pendingRead: Promise<void> = Promise.resolve();
-  #ticking: NodeJS.Timeout | undefined;
-  #checkTimer: NodeJS.Timeout | undefined;
+  #ticking: Timer | undefined;
+  #checkTimer: Timer | undefined;
   #isScheduled = false;
   #isPaused = false;
   #isCommitRequested = false;
@@ -156,9 +158,12 @@ export class Streams {
       ...options.client,
       clientId: server === undefined ? clientId : clientIdOf(clientId, server),
     });
-    const instances = new Instances(options.applicationId, this.#client.admin(), () => Date.now());
+    this.#clock = this.#client.router.environment.clock;
+    this.#timers = this.#client.router.environment.timers;
+    const instances = new Instances(options.applicationId, this.#client.admin(), () => this.#clock.now());
     const committed = async (partition: TopicPartition) => {
-      const offsets = this.#consumer === undefined ? [] : await committedOffsets(this.#consumer, [partition]);
+      const offsets =
+        this.#consumer === undefined ? [] : await committedOffsets(this.#consumer, [partition], this.#timers);
       return offsets[0]?.offset;
     };
     this.#localState = new LocalState({
@@ -347,7 +352,8 @@ export class Streams {
     const { applicationId, stateDir, groupInstanceId, allowAutoCreateTopics = true } = this.#options;
     const { bufferedRecordsPerPartition, maxTaskIdleMs, metadataMaxAgeMs } = this.#options;
     const { autoOffsetReset = 'earliest' } = this.#options;
-    const transactionalId = `${applicationId}-${await instanceId(`${stateDir}/${applicationId}`)}`;
+    const processId = this.#options.processId ?? (await instanceId(`${stateDir}/${applicationId}`));
+    const transactionalId = `${applicationId}-${processId}`;
     const settings = {
       allowAutoCreateTopics,
       ...(this.#isExactlyOnce ? { transactionalId, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS } : {}),
@@ -368,7 +374,9 @@ export class Streams {
       names: this.#names,
       outputs,
       consumer,
-      idleInputs: new IdleInputs(consumer, maxTaskIdleMs, () => Date.now()),
+      clock: this.#clock,
+      timers: this.#timers,
+      idleInputs: new IdleInputs(consumer, maxTaskIdleMs, () => this.#clock.now()),
       bufferedRecords: bufferedRecordsPerPartition,
       requiredInputs: (sub, partition) => requiredInputs(sub, partition, this.#counts),
       makeTask: (sub, partition, inputs) => this.#makeTask(outputs, sub, partition, inputs),
@@ -381,7 +389,7 @@ export class Streams {
     const listener: RebalanceListener = {
       onAssigned: (partitions) =>
         tasks.runExclusive(async () => {
-          await seekToStart(consumer, partitions, (topic) => {
+          await seekToStart(consumer, partitions, this.#timers, (topic) => {
             const reset = this.#topology.sourceOf(this.#names.inTopology(topic))?.options.offsetReset;
             return reset === autoOffsetReset ? undefined : reset;
           });
@@ -402,19 +410,19 @@ export class Streams {
     subscribe();
     if (this.#topology.hasPatterns) {
       const check = () => void this.#discoverTopics(subscribe).catch((error: unknown) => this.#fail(error));
-      this.#checkTimer = setInterval(check, metadataMaxAgeMs);
+      this.#checkTimer = every(this.#timers, metadataMaxAgeMs, check);
     }
-    this.#lastCommitMs = Date.now();
+    this.#lastCommitMs = this.#clock.now();
     this.#localState.keep(tasks, this.#counts, {
       name: () => groupInstanceId ?? consumer.groupMetadata().memberId,
       epoch: () => consumer.groupMetadata().memberEpoch,
       takeOver: (partitions) => consumer.takeOver(partitions),
       onIdle: () => this.#progress(),
     });
-    this.#ticking = setInterval(() => {
+    this.#ticking = every(this.#timers, TICK_MS, () => {
       this.#schedule();
       if (tasks.lacksInputs) this.#findMissingInputs(tasks).catch((error: unknown) => this.#fail(error));
-    }, TICK_MS);
+    });
     this.#pendingRead = tasks.read(() => this.#schedule()).catch((error: unknown) => this.#fail(error));
   }
 
@@ -428,11 +436,11 @@ export class Streams {
    * has changed, the input may never arrive, so the application fails. Otherwise the group is still rebalancing.
    */
   async #findMissingInputs(tasks: TaskSet): Promise<void> {
-    if (performance.now() < this.#nextInputCheckMs) return;
+    if (this.#clock.monotonic() < this.#nextInputCheckMs) return;
     this.#nextInputCheckMs = Number.POSITIVE_INFINITY;
     // If the cluster does not respond, retry in the next interval.
     const counts = await currentCounts(this.#names, this.#client.admin()).catch(() => undefined);
-    this.#nextInputCheckMs = performance.now() + INPUT_CHECK_MS;
+    this.#nextInputCheckMs = this.#clock.monotonic() + INPUT_CHECK_MS;
     if (counts === undefined) return;
     await tasks.runExclusive(async () => {
       if (this.#closing !== undefined || !tasks.lacksInputs) return;
@@ -483,12 +491,12 @@ export class Streams {
         if (this.#closing !== undefined) return;
         const processed = this.#isPaused ? 0 : await tasks.process(() => this.#isPaused);
         this.#metrics.processed(processed);
-        if (this.#isCommitRequested || Date.now() - this.#lastCommitMs >= this.#commitIntervalMs(tasks.isBusy)) {
+        if (this.#isCommitRequested || this.#clock.now() - this.#lastCommitMs >= this.#commitIntervalMs(tasks.isBusy)) {
           this.#isCommitRequested = false;
           await this.#commit(tasks);
           // Measure from the end of the commit. Otherwise a commit longer than the interval would leave no time for
           // processing.
-          this.#lastCommitMs = Date.now();
+          this.#lastCommitMs = this.#clock.now();
         }
         if (processed > 0) this.#schedule();
       })
@@ -503,9 +511,9 @@ export class Streams {
 
   #commit(tasks: TaskSet): Promise<void> {
     return this.#runWithRecovery(tasks, async () => {
-      const startedMs = performance.now();
+      const startedMs = this.#clock.monotonic();
       await tasks.commit();
-      this.#metrics.committed(performance.now() - startedMs);
+      this.#metrics.committed(this.#clock.monotonic() - startedMs);
       this.#failedCommits = 0;
     });
   }
@@ -559,7 +567,7 @@ export class Streams {
       output: (record: OutputRecord, onRejected: (error: Error) => boolean) =>
         this.#output(outputs, record, onRejected),
       partitionsOf: (topic: string) => this.#counts.get(topic) ?? 1,
-      now: () => Date.now(),
+      now: () => this.#clock.now(),
       onFailure: (failed: FailedRecord) => this.#onFailure(outputs, failed),
       onCommitAsked: () => (this.#isCommitRequested = true),
       cache: this.#cache,
@@ -577,6 +585,7 @@ export class Streams {
       release: (taskId) => this.#localState.release(taskId),
       changelogOf: (store) => this.#localState.changelogOf(store),
       task,
+      clock: this.#clock,
       isSequential: this.#options.sequential,
       onRestore: onRestore ?? (() => undefined),
     });
@@ -628,15 +637,15 @@ export class Streams {
 
   async #close(timeoutMs: number, isFailed: boolean, leavesGroup = false): Promise<void> {
     if (!isFailed) this.#setState('PENDING_SHUTDOWN');
-    clearInterval(this.#ticking);
-    clearInterval(this.#checkTimer);
+    this.#ticking?.cancel();
+    this.#checkTimer?.cancel();
     this.#localState.stop();
     const leaving = this.#leave(timeoutMs, isFailed, leavesGroup);
     leaving.catch(() => undefined);
-    let timer: NodeJS.Timeout | undefined;
-    const timeout = new Promise<'late'>((resolve) => (timer = setTimeout(resolve, timeoutMs, 'late')));
+    let timer: Timer | undefined;
+    const timeout = new Promise<'late'>((resolve) => (timer = this.#timers.after(timeoutMs, () => resolve('late'))));
     const outcome = await Promise.race([leaving, timeout]);
-    clearTimeout(timer);
+    timer?.cancel();
     await this.#client.close(0);
     // Abandon pending cluster requests, but always close the stores.
     if (outcome === 'late') await Promise.all([this.#tasks?.close(), this.#localState.close(), this.#globals?.close()]);

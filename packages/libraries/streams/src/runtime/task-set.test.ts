@@ -1,4 +1,5 @@
 import { deferred } from '@barnabas/common';
+import { systemClock } from '@barnabas/common/system';
 import { TaskSet } from './task-set.js';
 
 const CLICKS = { topic: 'clicks', partition: 2 };
@@ -28,6 +29,7 @@ test.each([
   const task = { start: () => new Promise<void>((resolve) => (started = resolve)), close: async () => {} };
   const failures: unknown[] = [];
   const tasks = new TaskSet({
+    clock: systemClock,
     subTopologies: [{ id: 0, nodes: [{ kind: 'source', topics: ['clicks'] }] }],
     names: { inTopology: (topic: string) => topic },
     outputs: { isTransactional: false },
@@ -51,6 +53,7 @@ test('aborting a transaction closes all tasks, including those whose partitions 
   const consumer = Object.assign(new PartitionLosingConsumer(), { committed: async () => [], seek: () => {} });
   const closed: string[] = [];
   const tasks = new TaskSet({
+    clock: systemClock,
     subTopologies: [{ id: 0, nodes: [{ kind: 'source', topics: ['clicks'] }] }],
     names: { inTopology: (topic: string) => topic },
     outputs: { isTransactional: true, abort: async () => closed.push('aborted') },
@@ -69,6 +72,7 @@ test('a streams instance does not commit a transaction for tasks assigned before
   const consumer = new PartitionLosingConsumer();
   const committed: number[] = [];
   const tasks = new TaskSet({
+    clock: systemClock,
     subTopologies: [{ id: 0, nodes: [{ kind: 'source', topics: ['clicks'] }] }],
     names: { inTopology: (topic: string) => topic, onCluster: (topic: string) => topic },
     outputs: {
@@ -108,6 +112,7 @@ test('closing a task during restoration does not fail the application', async ()
     return { start: () => restored.promise, close };
   };
   const tasks = new TaskSet({
+    clock: systemClock,
     subTopologies: [{ id: 0, nodes: [{ kind: 'source', topics: ['clicks'] }] }],
     names: { inTopology: (topic: string) => topic },
     outputs: { isTransactional: true, abort: async () => {} },
@@ -127,6 +132,7 @@ test('a task does not start while another instance may have one of its required 
   const consumer = Object.assign(new PartitionLosingConsumer(), { owned: [CLICKS, views] });
   const started: (readonly string[])[] = [];
   const tasks = new TaskSet({
+    clock: systemClock,
     subTopologies: [{ id: 0, nodes: [{ kind: 'source', topics: ['clicks', 'views'] }] }],
     names: { inTopology: (topic: string) => topic },
     consumer,

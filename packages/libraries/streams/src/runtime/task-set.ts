@@ -11,6 +11,7 @@
  *   TKS3  a task does not start while it lacks a required input, which another instance's task may be reading
  */
 import type { Consumer, ConsumerGroupMetadata, TopicPartition } from '@barnabas/client';
+import type { Clock, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { SubTopology } from '../topology/nodes.js';
 import type { IdleInputs } from './idle-inputs.js';
@@ -29,6 +30,8 @@ export interface TaskSetParts {
   readonly names: TopicNames;
   readonly outputs: Outputs;
   readonly consumer: Consumer;
+  readonly clock: Clock;
+  readonly timers: Timers;
   readonly idleInputs: IdleInputs;
   readonly bufferedRecords: number;
   /** The topics that a task cannot start without, unless they were deleted. */
@@ -109,9 +112,9 @@ export class TaskSet {
 
   /** Processes some buffered records and returns the count. Stops early if the application is paused. */
   async process(isPaused: () => boolean): Promise<number> {
-    const { outputs, idleInputs, names } = this.#parts;
+    const { outputs, idleInputs, names, clock } = this.#parts;
     let processed = 0;
-    const [all, startedMs] = [this.all, performance.now()];
+    const [all, startedMs] = [this.all, clock.monotonic()];
     for (const task of [...all.slice(this.#nextTask), ...all.slice(0, this.#nextTask)]) {
       const isExhausted = (topic: string) =>
         idleInputs.has({ topic: names.onCluster(topic), partition: task.partition });
@@ -247,8 +250,8 @@ export class TaskSet {
 
   /** Rewinds the paused partitions of closed tasks to their committed offsets, and starts new tasks for them. */
   async #restart(partitions: readonly TopicPartition[]): Promise<void> {
-    const { consumer } = this.#parts;
-    const committed = await committedOffsets(consumer, partitions);
+    const { consumer, timers } = this.#parts;
+    const committed = await committedOffsets(consumer, partitions, timers);
     const heldPartitions = new Set(this.#heldPartitions(partitions));
     for (const [index, partition] of partitions.entries()) {
       const name = `${partition.topic}-${partition.partition}`;
