@@ -20,6 +20,7 @@ export * from './pending-list.js';
 export * from './purgatory.js';
 export * from './random.js';
 export * from './required-isr.js';
+export * from './secret-watch.js';
 export * from './strings.js';
 export * from './time.js';
 export * from './time-slicer.js';

@@ -3,9 +3,6 @@ import { createHash } from 'node:crypto';
 import { readTextFile } from '@barnabas/common/text';
 import type { mirrorConfig } from '@barnabas/metadata';
 
-/** How often the files are compared. */
-export const SECRET_CHECK_MS = 5_000;
-
 /** A digest of the files' contents. Undefined if one is unreadable or empty, as it may be while it is replaced. */
 export function digestOfSecrets(config: ReturnType<typeof mirrorConfig.parse>): string | undefined {
   const token = config['sasl.oauthbearer.token.endpoint.url'];

@@ -5,7 +5,7 @@
  * Each leader epoch starts a new subscription for its partition, and each change to a link's configuration or secret
  * files opens new connections. Protocol: docs/protocols/mirroring.md.
  */
-import { InvariantError } from '@barnabas/common';
+import { InvariantError, SECRET_CHECK_MS } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { Admin } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
@@ -18,7 +18,6 @@ import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 import { writeMarker } from '../transaction/complete-participants.js';
-import { SECRET_CHECK_MS } from './link-secrets.js';
 import { LinkSynchronizer } from './link-synchronizer.js';
 import type { MirrorController } from './link-synchronizer.js';
 import { MirrorMetrics } from './mirror-metrics.js';
