@@ -90,7 +90,7 @@ auth:
 
 # Encryption at rest for controllers and brokers (docs/security.md#encryption-at-rest).
 encryption:
-  # A Secret whose key "keys" has NAME=KEY lines, newest first. After a change, restart pods as for auth.secretName.
+  # A Secret whose key "keys" has NAME=KEY lines, newest first. Running pods follow its changes.
   secretName: ""
 
 # Setting annotations, such as eks.amazonaws.com/role-arn, without setting name implies create: true.

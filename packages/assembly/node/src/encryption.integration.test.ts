@@ -6,6 +6,8 @@ import { deferred, silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasClient } from '@barnabas/client';
 import { startTestNode } from '../../../../test/support/test-node.js';
+import { until } from '../../../../test/support/until.js';
+import { readMetadataCopies } from './metadata-copies.js';
 import type { RunningNode } from './start-node.js';
 
 const CONFIG = {
@@ -20,8 +22,10 @@ const SECOND = `second=${Buffer.alloc(32, 2).toString('base64')}\n`;
 const SECRET = 'the diagnosis of patient 4711';
 
 let root: string;
+let logged: string[];
 let node: RunningNode | undefined;
 beforeEach(() => {
+  logged = [];
   root = mkdtempSync(path.join(tmpdir(), 'barnabas-encryption-'));
 });
 afterEach(async () => {
@@ -34,6 +38,11 @@ async function stop(): Promise<void> {
   node = undefined;
 }
 
+function keyFile(keys: string): string {
+  writeFileSync(path.join(root, 'other-keys'), keys);
+  return path.join(root, 'other-keys');
+}
+
 /** Resolves when the node is ready. `renewed` resolves once all of its databases use the current key. */
 async function start(keys?: string): Promise<{ readonly renewed: Promise<void> }> {
   const file = path.join(root, 'keys');
@@ -41,7 +50,11 @@ async function start(keys?: string): Promise<{ readonly renewed: Promise<void> }
   const renewed = deferred<void>();
   const logger: Logger = {
     ...silentLogger,
-    info: (message) => message.startsWith('Encrypted all databases') && renewed.resolve(),
+    info: (message, facts) => {
+      logged.push(`${message} ${JSON.stringify(facts)}`);
+      if (message.startsWith('Encrypted all databases')) renewed.resolve();
+    },
+    warn: (message, facts) => logged.push(`${message} ${JSON.stringify(facts)}`),
     child: () => logger,
   };
   node = await startTestNode({
@@ -105,6 +118,21 @@ test('an encrypted node writes no plaintext, supports key rotation, and reports 
   await start(SECOND);
   expect(await read()).toEqual([1, SECRET]);
   expect(isOnDisk(SECRET)).toBe(false);
+});
+
+test('a running node rotates to the key in a replaced file, and rejects a file that lacks the key in use', async () => {
+  const { renewed } = await start(FIRST);
+  await fill(SECRET);
+  await renewed;
+  writeFileSync(path.join(root, 'keys'), SECOND);
+  await until(async () => logged.some((line) => line.includes('first is missing, but databases still use it')));
+  writeFileSync(path.join(root, 'keys'), SECOND + FIRST);
+  await until(async () => logged.includes('Encrypted all databases with the current key {"key":"second"}'));
+  const { copies, problems } = await readMetadataCopies(path.join(root, 'data'), keyFile(SECOND));
+  expect([copies.length, problems]).toEqual([1, []]);
+  await stop();
+  await start(SECOND);
+  expect(await read()).toEqual([1, SECRET]);
 });
 
 test('a node encrypts its existing data when a key is added later', async () => {

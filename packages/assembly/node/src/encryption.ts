@@ -1,11 +1,11 @@
 /**
  * Encryption at rest for a node's databases and its segments in tiered storage. Loads the keys and, while the node
- * runs, re-encrypts databases that are in plaintext or use an older key.
+ * runs, follows their file and re-encrypts databases that are in plaintext or use an older key.
  *
  * Invariant: a disk's checkpoints are re-encrypted last. A node that lacks an older key which some database still needs
  * therefore fails at startup, with an error that names the key.
  */
-import { toError } from '@barnabas/common';
+import { ConcurrencyLimit, toError, watchSecret } from '@barnabas/common';
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { ConfigError } from '@barnabas/common/config';
 import { TextFileError, readTextFile } from '@barnabas/common/text';
@@ -55,14 +55,18 @@ export class NodeEncryption {
   /** The stores of each log directory. */
   readonly #logStores = new Map<string, EncryptedStores>();
   readonly #keys: MasterKeys;
+  /** Functions that write one of the broker's own files again. */
+  readonly #rewrites = new Map<string, () => Promise<void>>();
+  #watch: Timer | undefined;
   #renewal: Promise<void> = Promise.resolve();
+  #renewals = 0;
   #failure: Error | undefined;
   #isRenewed = false;
   #timer: Timer | undefined;
   #stop: (() => void) | undefined;
   #isStopped = false;
 
-  constructor(file: string | null) {
+  constructor(private readonly file: string | null) {
     this.#keys = readMasterKeys(file);
     this.stores = new EncryptedStores(levelStoreFactory, this.#keys);
   }
@@ -78,6 +82,27 @@ export class NodeEncryption {
     return new EncryptedObjects(objects, this.#keys);
   }
 
+  /** Includes the encrypted files that pass through the result in every re-encryption. */
+  renewing(files: Pick<ObjectStore, 'put' | 'read'>): Pick<ObjectStore, 'put' | 'read'> {
+    const writer = new ConcurrencyLimit(1);
+    const rewrite = async (name: string): Promise<void> => {
+      const body = await files.read(name, 0, Number.MAX_SAFE_INTEGER);
+      if (body !== undefined) await files.put(name, body);
+    };
+    const include = (name: string): void => void this.#rewrites.set(name, () => writer.run(() => rewrite(name)));
+    return {
+      read: async (name, from, to) => {
+        const bytes = await files.read(name, from, to);
+        include(name);
+        return bytes;
+      },
+      put: (name, body) => {
+        include(name);
+        return writer.run(() => files.put(name, body));
+      },
+    };
+  }
+
   /**
    * Whether all databases use the current key, or no key is configured. Throws the error that blocked re-encryption.
    */
@@ -88,10 +113,43 @@ export class NodeEncryption {
 
   /** Starts re-encryption. Call it after the roles have opened their databases. */
   startRenewal(parts: RenewalParts): void {
-    this.#isRenewed = this.#keys.current === undefined;
-    if (this.#keys.current === undefined) return;
-    const renewal = this.#renew(parts, this.#keys.current).then(() => {
+    const { file } = this;
+    this.#isRenewed = file === null;
+    if (file === null) return;
+    this.#beginRenewal(parts);
+    this.#watch = watchSecret({
+      ...parts,
+      what: 'encryption keys',
+      facts: { file },
+      initial: this.#keys.digest,
+      read: () => readMasterKeys(file).digest,
+      apply: () => {
+        const previous = this.#keys.current;
+        this.#keys.replaceWith(readMasterKeys(file), this.#isRenewed);
+        if (this.#keys.current !== previous) this.#beginRenewal(parts);
+      },
+    });
+  }
+
+  async stopRenewal(): Promise<void> {
+    this.#isStopped = true;
+    this.#watch?.cancel();
+    this.#timer?.cancel();
+    this.#stop?.();
+    await this.#renewal;
+  }
+
+  #beginRenewal(parts: RenewalParts): void {
+    const key = this.#keys.current;
+    const run = ++this.#renewals;
+    this.#isRenewed = false;
+    const renewal = this.#renewal.then(async () => {
+      this.#failure = undefined;
+      await this.#renew(parts);
+      // Otherwise the key has changed meanwhile, and the next run follows.
+      if (run !== this.#renewals) return;
       this.#isRenewed = true;
+      parts.logger.info('Encrypted all databases with the current key', { key });
     });
     this.#renewal = renewal.catch((error: unknown) => {
       if (this.#isStopped) return;
@@ -104,25 +162,21 @@ export class NodeEncryption {
     });
   }
 
-  async stopRenewal(): Promise<void> {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-    this.#stop?.();
-    await this.#renewal;
-  }
-
-  async #renew({ metadataLog, timers, logger }: RenewalParts, key: string): Promise<void> {
+  async #renew({ metadataLog, timers, logger }: RenewalParts): Promise<void> {
     const pause = (): Promise<void> => this.#pause(timers, PAUSE_MS);
     if (metadataLog !== undefined) await this.stores.renew(metadataLog, pause);
     // Spell the paths exactly as the logs do, because a store is identified by its location.
     const checkpoints = [...this.#logStores.keys()].map((directory) => `${directory}/${CHECKPOINTS}`);
-    if (!checkpoints.every((location) => this.stores.isRenewed(location))) {
+    // After a change of the key during a run, the checkpoints say nothing about the logs.
+    if (this.#renewals > 1 || !checkpoints.every((location) => this.stores.isRenewed(location))) {
+      const key = this.#keys.current;
       logger.info('Encrypting databases with the current key', { key });
       await this.#renewLogs(timers, pause);
+      for (const rewrite of [...this.#rewrites.values()]) await rewrite();
+      if (key !== this.#keys.current) return;
       // Checkpoint stores lock their directory, so only the broker opens them.
       for (const location of checkpoints) await this.stores.renew(location, pause, { isOpen: true });
     }
-    logger.info('Encrypted all databases with the current key', { key });
   }
 
   /** Re-encrypts logs until none remain, including those that arrive from another disk meanwhile. */

@@ -580,10 +580,12 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         samplesHistory: true,
         dnsCacheMs: config.node['barnabas.dns.cache.ms'],
         reservesProducerIds: true,
-        metadataCopies: keepingUnreadable(
-          encryption.objects(openMetadataCopies(parts.dataDir)),
-          parts.dataDir,
-          new DestructionRule(environment),
+        metadataCopies: encryption.renewing(
+          keepingUnreadable(
+            encryption.objects(openMetadataCopies(parts.dataDir)),
+            parts.dataDir,
+            new DestructionRule(environment),
+          ),
         ),
         kafkaLink,
         ...remoteStoreOf(roleConfig, encryption, environment.logger),

@@ -46,7 +46,11 @@ export class EncryptedStore implements KeyValueStore {
   readonly #cipher: ValueCipher;
   #dataKey: DataKey;
   #wrapped: Buffer;
+  /** The master key of `#wrapped`, which is on disk if `#isKeyStored`. */
   #wrappedBy: string | undefined;
+  #isKeyStored: boolean;
+  /** The repeated writes of the data key that are in flight. */
+  #keyWrites: Promise<unknown> = Promise.resolve();
   #writes = 0;
   #writtenBytes: number;
   /** Serializes changes whose order matters. */
@@ -62,7 +66,8 @@ export class EncryptedStore implements KeyValueStore {
     this.#cipher = new ValueCipher(dataKey.bytes, keys.random);
     this.secret = createHmac('sha256', dataKey.bytes).update('keys').digest();
     this.#dataKey = dataKey;
-    this.#wrappedBy = wrappedBy;
+    this.#wrappedBy = wrappedBy ?? keys.current;
+    this.#isKeyStored = wrappedBy !== undefined;
     this.#wrapped = wrappedBy === undefined ? keys.wrap(dataKey) : DATA_KEY;
     this.#writtenBytes = wrappedBy === undefined ? 0 : Infinity;
   }
@@ -140,7 +145,7 @@ export class EncryptedStore implements KeyValueStore {
 
   /** Whether all values are encrypted and the data key is wrapped by the current master key. */
   get isRenewed(): boolean {
-    return this.isWhole && (this.#wrappedBy ?? this.parts.keys.current) === this.parts.keys.current;
+    return this.isWhole && this.#wrappedBy === this.parts.keys.current;
   }
 
   /** Whether any reader may still pin plaintext values in the database. */
@@ -169,10 +174,13 @@ export class EncryptedStore implements KeyValueStore {
     await this.#store.sync();
     await this.#runSerialized(async () => {
       const dataKey = { ...this.#dataKey, isWhole: true };
-      const wrapped = keys.wrap(dataKey);
-      await this.#store.write([{ type: 'put', key: DATA_KEY, value: wrapped }], { sync: true });
+      const [wrapped, wrappedBy] = [keys.wrap(dataKey), keys.current];
+      // No repeated write may put the previous key back.
       this.#wrapped = wrapped;
-      this.#wrappedBy = keys.current;
+      await this.#keyWrites;
+      await this.#store.write([{ type: 'put', key: DATA_KEY, value: wrapped }], { sync: true });
+      this.#wrappedBy = wrappedBy;
+      this.#isKeyStored = true;
       this.#dataKey = dataKey;
     });
     // Purge the previously wrapped data key from disk, so that the old master key cannot decrypt this store.
@@ -195,19 +203,21 @@ export class EncryptedStore implements KeyValueStore {
     this.#writes++;
     for (const operation of sealed) this.#writtenBytes += operation.type === 'put' ? operation.value.length : 0;
     const key: StoreOperation = { type: 'put', key: DATA_KEY, value: this.#wrapped };
-    if (this.#wrappedBy === undefined) {
+    if (!this.#isKeyStored) {
       await this.#store.write([key, ...sealed], { sync: true });
-      this.#wrappedBy = this.parts.keys.current;
+      this.#isKeyStored = true;
       return;
     }
     // Rewrite the key after writes 1, 2, 4, 8 and so on. Use a separate write, because this one may be append-only.
-    const isDue = (this.#writes & (this.#writes - 1)) === 0;
-    await Promise.all([this.#store.write(sealed, options), isDue && this.#store.write([key], { sync: false })]);
+    if ((this.#writes & (this.#writes - 1)) !== 0) return this.#store.write(sealed, options);
+    const writes = [this.#store.write(sealed, options), this.#store.write([key], { sync: false })];
+    this.#keyWrites = Promise.allSettled([this.#keyWrites, ...writes]);
+    await Promise.all(writes);
   }
 
   /** Whether writes are serialized: none may overtake the data key, or change a value that is being encrypted. */
   get #serializesWrites(): boolean {
-    return !this.isWhole || this.#wrappedBy === undefined;
+    return !this.isWhole || !this.#isKeyStored;
   }
 
   #runSerialized<T>(change: () => Promise<T>): Promise<T> {

@@ -71,9 +71,8 @@ export class MasterKeys {
     return new MasterKeys(keys);
   }
 
-  readonly #keys: ReadonlyMap<string, Buffer>;
-  /** The name of the key that wraps new data keys. */
-  readonly current: string | undefined;
+  #keys: ReadonlyMap<string, Buffer>;
+  #current: string | undefined;
 
   /** The first key wraps new data keys. */
   constructor(
@@ -81,7 +80,33 @@ export class MasterKeys {
     readonly random: RandomBytes = randomBytes,
   ) {
     this.#keys = new Map(keys.map(({ name, bytes }) => [name, bytes]));
-    this.current = keys[0]?.name;
+    this.#current = keys[0]?.name;
+  }
+
+  /** The name of the key that wraps new data keys. */
+  get current(): string | undefined {
+    return this.#current;
+  }
+
+  /** Changes with the keys and their order, and reveals none of them. */
+  get digest(): string {
+    return [...this.#keys].map(([name, bytes]) => `${name}=${checkOf(bytes).toString('hex')}`).join();
+  }
+
+  /**
+   * Takes over the keys of a replaced file. Throws if that would make data unreadable. Unless `isRenewed`, data may
+   * still use any of the keys, and not only the current one.
+   */
+  replaceWith(next: MasterKeys, isRenewed: boolean): void {
+    for (const [name, bytes] of this.#keys) {
+      const replaced = next.#keys.get(name);
+      if (replaced?.equals(bytes) === false)
+        throw new Error(`the value of ${name} has changed; restore it, and give the new key a new name`);
+      if (replaced === undefined && (name === this.#current || !isRenewed))
+        throw new Error(`${name} is missing, but databases still use it; keep it after the new key`);
+    }
+    this.#keys = next.#keys;
+    this.#current = next.#current;
   }
 
   newDataKey(isWhole: boolean): DataKey {
