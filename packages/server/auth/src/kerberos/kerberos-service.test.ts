@@ -10,11 +10,14 @@ import { KerberosNames } from './kerberos-names.js';
 const directory = mkdtempSync(path.join(tmpdir(), 'barnabas-kerberos-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-function keytab(name: string, secret: string): string {
+function keytab(name: string, secret: string | Buffer): string {
   const file = path.join(directory, name);
   writeFileSync(file, secret);
   return file;
 }
+
+/** The format's mark, and an entry of 21 bytes with the realm R, no name and a key of three bytes. */
+const ONE_KEY = Buffer.from('0502 00000015 0000 000152 0000000000000000 01 0012 0003010203'.replaceAll(' ', ''), 'hex');
 
 const library: KerberosLibrary = {
   initializeClient: () => Promise.reject(new Error('a server asks for no ticket')),
@@ -37,6 +40,29 @@ const service = (file: string, now = () => 0) =>
     now,
     names: new KerberosNames('CASTLE'),
   });
+
+test('signs with a replaced keytab, and accepts earlier tokens until they expire', async () => {
+  let now = 0;
+  const running = service(keytab('rotated', 'before'), () => now);
+  const { token: earlier } = await running.accept('ann@CASTLE');
+  keytab('rotated', '');
+  now = 5_000;
+  expect((await running.accept('ann@CASTLE')).token).toBe(
+    (await service(keytab('same', 'before'), () => now).accept('ann@CASTLE')).token,
+  );
+  const restarted = service(keytab('rotated', ONE_KEY), () => now);
+  now = 10_000;
+  for (const [node, token] of [
+    [running, earlier],
+    [running, (await restarted.accept('ann@CASTLE')).token],
+    [restarted, (await running.accept('ann@CASTLE')).token],
+  ] as const) {
+    expect((await node.authenticate(token)).principal).toBe('User:ann');
+  }
+  const { token: forged } = await service(keytab('stolen', 'before'), () => 3_600_000).accept('ann@CASTLE');
+  now += 3_600_000;
+  await expect(running.authenticate(forged)).rejects.toMatchObject({ errorName: 'SASL_AUTHENTICATION_FAILED' });
+});
 
 test('exchanges a Kerberos ticket for an expiring token that every node with the same keytab accepts', async () => {
   const file = keytab('shared', 'one');

@@ -3,16 +3,19 @@
  * once to AuthenticationService/Authenticate and gets a token for `authorization: Bearer`, as with SCRAM.
  *
  * All nodes share one service principal and keytab, since a client may be routed to any of them. Tokens are signed with
- * a key derived from the keytab, so a token is valid on every node until it expires or the keytab is replaced.
+ * a key derived from the keytab, so a token is valid on every node. After the keytab is replaced, a running node signs
+ * with the new key, and accepts tokens of the previous keys until they have expired.
  *
  * The npm package `kerberos` implements the protocol. It is loaded only if GSSAPI is configured.
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
+import { SECRET_CHECK_MS } from '@barnabas/common';
 import type { Identity, KerberosContext, KerberosLibrary, Mechanism } from '@barnabas/rpc';
 import { hostBased, loadKerberos, notAuthenticated } from '@barnabas/rpc';
 import type { KerberosAcceptor } from './acceptor.js';
 import type { KerberosNames } from './kerberos-names.js';
+import { parseKeytab } from './keytab.js';
 
 export interface KerberosServiceOptions {
   /** sasl.kerberos.service.name, for example `barnabas/castle.example.org`. */
@@ -34,15 +37,21 @@ interface Token {
 const TOKEN_MS = 3_600_000;
 const PREFIX = 'gssapi.';
 
+const signingKeyOf = (keytab: Buffer): Buffer => createHash('sha256').update('barnabas token').update(keytab).digest();
+const sign = (key: Buffer, body: string): string => createHmac('sha256', key).update(body).digest('base64url');
+
 export class KerberosService implements Mechanism {
   readonly scheme = 'bearer';
   readonly #library: KerberosLibrary;
   readonly #service: string;
-  readonly #key: Buffer;
+  #key: Buffer;
+  #keyReadAt: number;
+  #previousKeys: readonly { readonly key: Buffer; readonly until: number }[] = [];
 
   constructor(private readonly options: KerberosServiceOptions) {
     this.#service = hostBased(options.service);
-    this.#key = createHash('sha256').update('barnabas token').update(readFileSync(options.keytab)).digest();
+    this.#key = signingKeyOf(readFileSync(options.keytab));
+    this.#keyReadAt = this.#now();
     // This variable is the only way to pass the keytab's path to the MIT library.
     process.env['KRB5_KTNAME'] = options.keytab;
     this.#library = options.library ?? loadKerberos();
@@ -65,13 +74,19 @@ export class KerberosService implements Mechanism {
     const lifetimeMs = Math.max(0, Math.min(TOKEN_MS, expiresAtMs - this.#now()));
     const token: Token = { user: this.#userOf(context.username), until: this.#now() + lifetimeMs };
     const body = Buffer.from(JSON.stringify(token)).toString('base64url');
-    return { message: message ?? '', token: `${PREFIX}${body}.${this.#sign(body)}`, lifetimeMs };
+    return { message: message ?? '', token: `${PREFIX}${body}.${sign(this.#currentKey(), body)}`, lifetimeMs };
   }
 
   async authenticate(value: string): Promise<Identity> {
     const [, body = '', signature = ''] = value.split('.');
-    const [expected, actual] = [Buffer.from(this.#sign(body)), Buffer.from(signature)];
-    if (expected.length !== actual.length || !timingSafeEqual(expected, actual)) throw notAuthenticated();
+    const isSignedWith = (key: Buffer): boolean => {
+      const [expected, actual] = [Buffer.from(sign(key, body)), Buffer.from(signature)];
+      return expected.length === actual.length && timingSafeEqual(expected, actual);
+    };
+    const isAccepted =
+      isSignedWith(this.#currentKey()) ||
+      this.#previousKeys.some(({ key, until }) => this.#now() < until && isSignedWith(key));
+    if (!isAccepted) throw notAuthenticated();
     const { user, until } = JSON.parse(Buffer.from(body, 'base64url').toString('utf8')) as Token;
     const isValid = () => this.#now() < until;
     if (!isValid()) throw notAuthenticated();
@@ -83,8 +98,24 @@ export class KerberosService implements Mechanism {
     return this.options.names.userOf(principal.slice(0, index), principal.slice(index + 1));
   }
 
-  #sign(body: string): string {
-    return createHmac('sha256', this.#key).update(body).digest('base64url');
+  #currentKey(): Buffer {
+    const now = this.#now();
+    if (Math.abs(now - this.#keyReadAt) < SECRET_CHECK_MS) return this.#key;
+    this.#keyReadAt = now;
+    try {
+      const keytab = readFileSync(this.options.keytab);
+      // Anyone could derive the key of a file that has no secret yet.
+      parseKeytab(keytab);
+      const key = signingKeyOf(keytab);
+      if (key.equals(this.#key)) return key;
+      // Counted from the file's change, because an idle node may notice that much later.
+      const previous = { key: this.#key, until: Math.min(now, statSync(this.options.keytab).ctimeMs) + TOKEN_MS };
+      this.#previousKeys = [previous, ...this.#previousKeys.filter(({ until }) => now < until)];
+      this.#key = key;
+    } catch {
+      // The file is being replaced. If it stays unreadable, the Kerberos library rejects new tickets.
+    }
+    return this.#key;
   }
 
   #now(): number {

@@ -50,6 +50,11 @@ function readKeytab(file: string): readonly KeytabEntry[] {
   } catch (error) {
     throw unusable(`cannot be read: ${messageOf(error)}`);
   }
+  return parseKeytab(bytes);
+}
+
+/** Throws INVALID_CONFIG if the bytes are damaged or contain no key. */
+export function parseKeytab(bytes: Buffer): readonly KeytabEntry[] {
   try {
     const entries = bytes.length < 2 || bytes.readUInt16BE(0) !== FORMAT ? [] : parse(bytes);
     if (entries.length > 0) return entries;
