@@ -15,6 +15,7 @@ import type { ClientCredentials } from './sasl/oauth-client.js';
 import { basicCredentials } from './sasl/plain.js';
 import { kerberosLogin, scramLogin } from './sasl/token-login.js';
 import { CertificateStore } from './tls/certificate-store.js';
+import type { CertificateSources } from './tls/certificate-store.js';
 import { CIPHER_SUITES, TLS_VERSIONS, tlsRange } from './tls/cipher-suites.js';
 import type { ChannelTls } from './tls/credentials.js';
 import type { ClientInterceptor } from './types.js';
@@ -51,6 +52,8 @@ export interface ClientSecurity {
   /** Undefined for plaintext. */
   readonly tls: ChannelTls | undefined;
   readonly interceptors: readonly ClientInterceptor[];
+  /** Uses the credentials and certificates of these settings for new calls and connections. */
+  renew(settings: SecuritySettings): void;
   /** Stops watching the certificate files. */
   close(): void;
 }
@@ -70,21 +73,34 @@ export function clientSecurity(settings: SecuritySettings, options: { readonly l
   for (const kind of ['ssl.keystore.type', 'ssl.truststore.type'] as const) {
     if ((settings[kind] ?? 'PEM').toUpperCase() !== 'PEM') throw illegal(`${kind} must be PEM`);
   }
-  const interceptors = protocol.startsWith('SASL_') ? [credentials(settings)] : [];
-  if (!protocol.endsWith('SSL')) return { tls: undefined, interceptors, close() {} };
-  const certificates = new CertificateStore({
-    name: 'client',
-    logger: options.logger,
-    sources: {
-      keystoreLocation: settings['ssl.keystore.location'],
-      certificateChain: settings['ssl.keystore.certificate.chain'],
-      key: settings['ssl.keystore.key'],
-      keyPassword: settings['ssl.key.password'],
-      truststoreLocation: settings['ssl.truststore.location'],
-      truststoreCertificates: settings['ssl.truststore.certificates'],
+  let login = protocol.startsWith('SASL_') ? credentials(settings) : undefined;
+  const interceptor: ClientInterceptor = {
+    headers: (method) => login?.headers(method) ?? {},
+    ready: (method, channel) => login?.ready?.(method, channel),
+  };
+  const certificates = protocol.endsWith('SSL')
+    ? new CertificateStore({ name: 'client', logger: options.logger, sources: certificateSourcesOf(settings) })
+    : undefined;
+  return {
+    tls: certificates && { certificates, ...tlsOptions(settings) },
+    interceptors: login === undefined ? [] : [interceptor],
+    renew(renewed) {
+      login &&= credentials(renewed);
+      certificates?.refresh(certificateSourcesOf(renewed));
     },
-  });
-  return { tls: { certificates, ...tlsOptions(settings) }, interceptors, close: () => certificates.close() };
+    close: () => certificates?.close(),
+  };
+}
+
+function certificateSourcesOf(settings: SecuritySettings): CertificateSources {
+  return {
+    keystoreLocation: settings['ssl.keystore.location'],
+    certificateChain: settings['ssl.keystore.certificate.chain'],
+    key: settings['ssl.keystore.key'],
+    keyPassword: settings['ssl.key.password'],
+    truststoreLocation: settings['ssl.truststore.location'],
+    truststoreCertificates: settings['ssl.truststore.certificates'],
+  };
 }
 
 function tlsOptions(settings: SecuritySettings): Omit<ChannelTls, 'certificates'> {

@@ -94,6 +94,11 @@ export class BarnabasClient {
     this.#keepAlive = environment?.timers === undefined ? setInterval(() => undefined, KEEP_ALIVE_MS) : undefined;
   }
 
+  /** @internal Replaces the credentials of the `security` option, for programs that read them from a file. */
+  renewCredentials(security: NonNullable<ClientOptions['security']>): void {
+    this.#security?.renew(security);
+  }
+
   /** Creates a producer, which is closed with the client. Reuse it, so that records are batched. */
   producer(options: ProducerOptions = {}): Producer {
     this.#checkOpen();

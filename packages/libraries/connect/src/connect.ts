@@ -12,7 +12,7 @@ import { providersOf } from './config/providers.js';
 import { resolveSecrets } from './config/secrets.js';
 import { accessOf } from './rest/access.js';
 import { AuditReports } from './rest/audit.js';
-import { certificatesOf, listenerOf, warnOfOthers } from './rest/listener.js';
+import { certificateSourcesOf, certificatesOf, listenerOf, warnOfOthers } from './rest/listener.js';
 import { routesOf } from './rest/routes.js';
 import { startRestServer } from './rest/server.js';
 import type { RestServer } from './rest/server.js';
@@ -73,7 +73,8 @@ export class ConnectWorker {
     const config = await resolveSecrets(options.config ?? {}, providersOf(options.config ?? {}));
     const read = new ConfigReader(WORKER_KEYS, config);
     const listener = listenerOf(read.list('listeners'));
-    const access = await accessOf(config);
+    let users = await accessOf(config);
+    const access = users && { allows: async (header?: string) => (await users?.allows(header)) === true };
     const certificates = listener.scheme === 'https' ? certificatesOf(config, logger) : undefined;
     warnOfOthers(listener, access !== undefined || certificates?.clientAuth === 'required', logger);
     const rest = await startRestServer({ listener, certificates, access, logger });
@@ -87,6 +88,10 @@ export class ConnectWorker {
         isDistributed,
         address,
         metrics,
+        onSecrets: async (renewed) => {
+          users = (await accessOf(renewed)) ?? users;
+          certificates?.store.refresh(certificateSourcesOf(renewed));
+        },
       });
       const operations = new Operations(worker);
       const audit = new AuditReports(worker.client, access !== undefined, logger);

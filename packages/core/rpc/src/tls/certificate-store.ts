@@ -68,6 +68,7 @@ interface Loaded {
 
 export class CertificateStore {
   #loaded: Loaded;
+  #sources: CertificateSources;
   /** The last load error, kept so that it is reported only once. */
   #rejected: string | undefined;
   #timer: Timer | undefined;
@@ -80,6 +81,7 @@ export class CertificateStore {
   /** Throws INVALID_CONFIG, with the reason, if the certificates cannot be used. */
   constructor(private readonly options: CertificateStoreOptions) {
     this.#logger = options.logger ?? silentLogger;
+    this.#sources = options.sources;
     this.#loaded = load(options.sources);
     this.#daysLeft = options.metrics?.gauge({
       name: 'barnabas_tls_certificate_days_left',
@@ -105,12 +107,13 @@ export class CertificateStore {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Reloads the files immediately. */
-  refresh(): void {
+  /** Reloads the files immediately. `sources` replaces the previous sources, for example after a new key password. */
+  refresh(sources: CertificateSources = this.#sources): void {
+    this.#sources = sources;
     this.#reportDaysLeft();
     let loaded: Loaded;
     try {
-      loaded = load(this.options.sources);
+      loaded = load(sources);
     } catch (error) {
       const text = messageOf(error);
       if (this.#rejected !== text) {

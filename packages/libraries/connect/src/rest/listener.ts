@@ -2,6 +2,7 @@
 import { isLoopback } from '@barnabas/common/config';
 import type { Logger } from '@barnabas/common';
 import { CertificateStore } from '@barnabas/rpc';
+import type { CertificateSources } from '@barnabas/rpc';
 import type { ConnectorConfig } from '../api.js';
 import { badRequest } from '../errors.js';
 
@@ -51,13 +52,12 @@ export interface ServerCertificates {
   readonly clientAuth: 'none' | 'requested' | 'required';
 }
 
-/** Throws INVALID_CONFIG if the certificates are unusable. */
-export function certificatesOf(config: ConnectorConfig, logger: Logger): ServerCertificates {
+export function certificateSourcesOf(config: ConnectorConfig): CertificateSources {
   const value = (name: string): string | undefined => {
     const text = config[`listeners.https.ssl.${name}`] ?? config[`ssl.${name}`];
     return text === undefined || text === '' ? undefined : text;
   };
-  const sources = {
+  return {
     keystoreLocation: value('keystore.location'),
     certificateChain: value('keystore.certificate.chain'),
     key: value('keystore.key'),
@@ -65,6 +65,11 @@ export function certificatesOf(config: ConnectorConfig, logger: Logger): ServerC
     truststoreLocation: value('truststore.location'),
     truststoreCertificates: value('truststore.certificates'),
   };
+}
+
+/** Throws INVALID_CONFIG if the certificates are unusable. */
+export function certificatesOf(config: ConnectorConfig, logger: Logger): ServerCertificates {
+  const sources = certificateSourcesOf(config);
   if ((sources.keystoreLocation ?? sources.certificateChain) === undefined) {
     throw badRequest(
       'An https:// listener requires listeners.https.ssl.keystore.location, a PEM file with the key and certificate',

@@ -26,6 +26,8 @@ export interface DesiredTask {
 export interface SupervisorPorts extends Environment {
   /** Resolves when no task of another division runs, or the signal is aborted. */
   prepare(wanted: DesiredTask, signal: AbortSignal): Promise<void>;
+  /** Calls `restart` if a secret of the task is replaced before the signal is aborted. */
+  watchSecrets(spec: TaskSpec, restart: () => void, signal: AbortSignal): Promise<void>;
   start(spec: TaskSpec, listener: TaskListener): RunningTask;
   /** The task's new status, without its worker. */
   report(status: Omit<StoredStatus, 'worker'>): void;
@@ -95,6 +97,8 @@ export class TaskSupervisor {
           restartAtMs: clock.now() + pauseMs,
         });
         await sleep(timers, pauseMs, signal);
+      } finally {
+        this.#changed.abort();
       }
     }
   }
@@ -105,6 +109,7 @@ export class TaskSupervisor {
     // Publish this task's status before checking the others, so that if two start at once, at least one sees the other.
     this.#report({ ...this.#last, division, restartMark });
     await this.ports.prepare(wanted, signal);
+    await this.ports.watchSecrets(spec, () => this.#changed.abort(), signal);
     if (signal.aborted) return;
     const failures = this.#failures === 0 ? {} : { failures: this.#failures };
     let retrying: { readonly trace?: string } = {};

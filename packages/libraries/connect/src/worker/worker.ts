@@ -6,12 +6,13 @@
  */
 import { createHash } from 'node:crypto';
 import { BarnabasClient } from '@barnabas/client';
-import { noMetrics, silentLogger, sleep } from '@barnabas/common';
-import type { Logger, Metrics } from '@barnabas/common';
+import { noMetrics, silentLogger, sleep, watchSecret } from '@barnabas/common';
+import type { Logger, Metrics, Timer } from '@barnabas/common';
 import { stringifyJson } from '@barnabas/protocol';
 import type { ConnectorConfig, ConnectorModule } from '../api.js';
 import { ConfigReader } from '../config/keys.js';
 import { providersOf } from '../config/providers.js';
+import { secretsOf } from '../config/secret-files.js';
 import { resolveSecrets } from '../config/secrets.js';
 import { environmentOf, randomId } from '../environment.js';
 import type { Environment } from '../environment.js';
@@ -54,6 +55,8 @@ export interface WorkerOptions {
   readonly client?: ClientSettings;
   readonly logger?: Logger;
   readonly metrics?: Metrics;
+  /** Receives the resolved configuration whenever one of its secrets is replaced. */
+  readonly onSecrets?: (config: ConnectorConfig) => Promise<void>;
 }
 
 export class Worker {
@@ -66,19 +69,24 @@ export class Worker {
   readonly metrics: ConnectMetrics;
   readonly #options: WorkerOptions;
   readonly #environment: Environment;
-  readonly #clientSettings: ClientSettings;
+  /** Both have the current values of the worker's secrets. */
+  #config: ConnectorConfig;
+  #clientSettings: ClientSettings;
+  readonly #secretWatch: Timer;
   readonly #logger: Logger;
   readonly #members: Members;
   readonly #leader: Leader;
   readonly #tasks = new Map<string, TaskSupervisor>();
   /** Pending final status writes of stopped tasks, which other workers wait for. */
   readonly #lastWords = new Set<Promise<void>>();
+  #secretsVersion = 0;
   #isClosed = false;
 
   private constructor(
     options: WorkerOptions,
     parts: {
       readonly client: BarnabasClient;
+      readonly config: ConnectorConfig;
       readonly clientSettings: ClientSettings;
       readonly settings: WorkerSettings;
       readonly plugins: Plugins;
@@ -92,6 +100,7 @@ export class Worker {
     this.client = parts.client;
     this.settings = parts.settings;
     this.plugins = parts.plugins;
+    this.#config = parts.config;
     this.#clientSettings = parts.clientSettings;
     this.#logger = this.loggers.wrap(options.logger ?? silentLogger);
     this.connectors = new ConnectorTable(parts.connectorTable);
@@ -120,6 +129,14 @@ export class Worker {
     this.connectors.table.onChange(() => this.#onChange());
     this.status.table.onChange(() => this.#reconcile());
     this.#onChange();
+    this.#secretWatch = watchSecret({
+      what: 'worker secrets',
+      initial: parts.config,
+      read: () => resolveSecrets(options.config, providersOf(options.config)),
+      apply: (config) => this.#useSecrets(config),
+      timers: this.#environment.timers,
+      logger: this.#logger,
+    });
   }
 
   /** Resolves once the worker has read all stored state and is running. */
@@ -148,10 +165,15 @@ export class Worker {
             })
           : Promise.resolve(new MemoryTable());
       const [connectorTable, statusTable] = await Promise.all([open('config'), open('status')]);
-      return new Worker(
-        { ...options, config },
-        { client, clientSettings: given, settings, plugins, connectorTable, statusTable },
-      );
+      return new Worker(options, {
+        client,
+        config,
+        clientSettings: given,
+        settings,
+        plugins,
+        connectorTable,
+        statusTable,
+      });
     } catch (error) {
       await client.close(1_000);
       throw error;
@@ -174,6 +196,7 @@ export class Worker {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#secretWatch.cancel();
     const closing = new AbortController();
     const ending = (async () => {
       await this.#leader.close();
@@ -187,6 +210,30 @@ export class Worker {
     closing.abort();
     await Promise.all([this.connectors.table.close(), this.status.table.close()]);
     await this.client.close(CLOSE_MS);
+  }
+
+  /** The tasks restart with the new values. */
+  async #useSecrets(config: ConnectorConfig): Promise<void> {
+    await this.#options.onSecrets?.(config);
+    const { security } = clientSettings(config);
+    if (this.#options.client === undefined && security !== undefined) {
+      this.client.renewCredentials(security);
+      this.#clientSettings = { ...this.#clientSettings, security };
+    }
+    this.#config = config;
+    this.#secretsVersion += 1;
+    this.#reconcile();
+  }
+
+  async #watchSecretsOf(spec: TaskSpec, restart: () => void, signal: AbortSignal): Promise<void> {
+    const read = () => secretsOf({ ...spec.taskConfig, ...spec.connectorConfig }, this.settings.providers);
+    // The task reports a secret that it needs and cannot read.
+    const initial = await read().catch(() => undefined);
+    if (initial === undefined || initial.length === 0 || signal.aborted) return;
+    const facts = { connector: spec.connector, task: spec.task };
+    const parts = { timers: this.#environment.timers, logger: this.#logger };
+    const watch = watchSecret({ ...parts, what: 'task secrets', facts, initial, read, apply: restart });
+    signal.addEventListener('abort', () => watch.cancel(), { once: true });
   }
 
   #onChange(): void {
@@ -231,11 +278,11 @@ export class Worker {
         type: plugin.connector.type,
         connectorConfig: stored.properties,
         taskConfig,
-        workerConfig: this.#options.config,
+        workerConfig: this.#config,
         client: this.#clientSettings,
       };
       const restartMark = this.connectors.restartMark(name, task);
-      const version = stringifyJson([stored.properties, division, restartMark]);
+      const version = stringifyJson([stored.properties, division, restartMark, this.#secretsVersion]);
       wanted.set(id, {
         id: version,
         division,
@@ -289,6 +336,7 @@ export class Worker {
           await reported;
           await this.#waitForTaskConfigs(wanted, signal);
         },
+        watchSecrets: (...watch) => this.#watchSecretsOf(...watch),
         start: (spec, listener) => this.#start(spec, listener),
         report: (status) => {
           this.#logState(task.spec, status);
