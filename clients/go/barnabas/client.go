@@ -83,7 +83,7 @@ func Connect(addresses string, options ...Option) (*Client, error) {
 	}
 	transport := insecure.NewCredentials()
 	if c.tls != nil {
-		transport = credentials.NewTLS(c.tls)
+		transport = currentCAs{credentials.NewTLS(c.tls), c.tls, c.caFile, c.logger}
 	}
 	dialOptions := append([]grpc.DialOption{
 		grpc.WithTransportCredentials(transport),

@@ -4,7 +4,6 @@ package barnabas
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"log/slog"
 	"os"
 	"strings"
@@ -18,6 +17,7 @@ type Option func(*settings) error
 
 type settings struct {
 	tls             *tls.Config
+	caFile          string
 	authenticator   authenticator
 	clientID        string
 	requestTimeout  time.Duration
@@ -29,7 +29,7 @@ type settings struct {
 // WithTLS encrypts connections. A nil config trusts the system's CAs.
 func WithTLS(config *tls.Config) Option {
 	return func(s *settings) error {
-		s.tls = &tls.Config{}
+		s.tls, s.caFile = &tls.Config{}, ""
 		if config != nil {
 			s.tls = config.Clone()
 		}
@@ -37,19 +37,13 @@ func WithTLS(config *tls.Config) Option {
 	}
 }
 
-// WithCA encrypts connections and trusts the CAs in a PEM file.
+// WithCA encrypts connections and trusts the CAs in a PEM file. It is read again for every connection, so a new CA
+// needs no restart.
 func WithCA(file string) Option {
-	return func(s *settings) error {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			return cannot("read the CA file", err)
-		}
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(data) {
-			return invalid("the CA file %s contains no PEM certificate", file)
-		}
-		s.enableTLS().RootCAs = pool
-		return nil
+	return func(s *settings) (err error) {
+		s.caFile = file
+		s.enableTLS().RootCAs, err = readCAs(file)
+		return err
 	}
 }
 

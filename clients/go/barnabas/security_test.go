@@ -106,6 +106,16 @@ func TestTheClientAuthenticates(t *testing.T) {
 		})
 	}
 
+	t.Run("a replaced CA file", func(t *testing.T) {
+		other := t.TempDir()
+		command := exec.Command("barnabas", "certs", "dev")
+		command.Dir = other
+		check(t, command.Run())
+		client := secured.Client(t, barnabas.WithCA(other+"/certs/ca.pem"), barnabas.WithPlain("ann", password))
+		check(t, os.WriteFile(other+"/certs/ca.pem", must(os.ReadFile(folder+"/certs/ca.pem")), 0o600))
+		check(t, second(client.ListTopics(t.Context())))
+	})
+
 	t.Run("without TLS", func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()

@@ -86,6 +86,18 @@ def test_a_client_certificate_authenticates(secured: Secured) -> None:
     round_trip(secured.client(None, secured.certs / "ann.pem"))
 
 
+def test_replaced_certificates_are_used(secured: Secured, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("barnabas._connection._TLS_CHECK_INTERVAL", 0)
+    subprocess.run([*find_command(), "certs", "dev", "--client", "ann"], cwd=tmp_path, check=True, capture_output=True)
+    ca, own = tmp_path / "certs/ca.pem", tmp_path / "certs/ann.pem"
+    client = Client(secured.address, tls=TLS(ca, own))
+    for file in ca, own:
+        file.write_bytes((secured.certs / file.name).read_bytes())
+    client.admin.list_topics()
+    own.write_bytes(own.read_bytes()[:100])  # A partly written file is ignored.
+    round_trip(client)
+
+
 def test_a_rejected_token_is_replaced(secured: Secured) -> None:
     tokens = iter(["expired", secured.token])
     client = secured.client(OAuth(lambda: next(tokens)))

@@ -8,6 +8,7 @@ import queue
 import random
 import threading
 import time
+import weakref
 from collections.abc import Callable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -29,6 +30,7 @@ Response = TypeVar("Response", bound=Message)
 Result = TypeVar("Result")
 
 WARN_AFTER = 3.0
+_TLS_CHECK_INTERVAL = 5.0
 _WARN_INTERVAL = 60.0
 _MAX_MESSAGE_BYTES = 16 * 1024 * 1024
 MAX_RECORD_BYTES = 60 * 1024 * 1024
@@ -116,8 +118,13 @@ class Connection:
         self.client_id = client_id
         self.request_timeout = request_timeout
         self.closed = threading.Event()
-        self._tls = settings is not None
-        self._gateways = [Gateway(name, self._open(name, settings)) for name in names]
+        self._tls = settings
+        self._tls_files = settings._read() if settings else ()
+        self._tls_checked_at = time.monotonic()
+        self._tls_lock = threading.RLock()
+        self._gateways = [self._open(name, self._tls_files) for name in names]
+        # Channels with replaced certificates, each of which stays open while a call holds its gateway.
+        self._retired: list[tuple[weakref.ref[Gateway], grpc.Channel]] = []
         self._current = random.randrange(len(names))
         self._credentials = credentials
         self._authorization = ""
@@ -126,27 +133,50 @@ class Connection:
         self._authentication_lock = threading.Lock()
         self._warned_at: dict[str, float] = {}
 
-    @staticmethod
-    def _open(address: str, tls: TLS | None) -> grpc.Channel:
+    def _open(self, address: str, tls_files: tuple[bytes | None, ...]) -> Gateway:
+        tls = self._tls
         options = _CHANNEL_OPTIONS + (
             [("grpc.enable_http_proxy", 0)] if _is_loopback(address.rpartition(":")[0]) else []
         )
         if tls is None:
-            return grpc.insecure_channel(address, options)
+            return Gateway(address, grpc.insecure_channel(address, options))
         override = [("grpc.ssl_target_name_override", tls.server_name)] if tls.server_name else []
-        return grpc.secure_channel(address, tls._credentials(), options + override)
+        credentials = grpc.ssl_channel_credentials(*tls_files)
+        return Gateway(address, grpc.secure_channel(address, credentials, options + override))
+
+    def _follow_tls_files(self, tls: TLS) -> None:
+        """Opens new channels if a file was replaced, because gRPC keeps a channel's certificates forever."""
+        self._tls_checked_at = time.monotonic()
+        for retired in [one for one in self._retired if one[0]() is None]:
+            self._retired.remove(retired)
+            retired[1].close()
+        try:
+            files = tls._read()
+            if files == self._tls_files:
+                return
+            tls._validate()
+        except OSError as error:
+            self.warn("Failed to load replaced certificates; the previous ones remain in use", error)
+            return
+        self._retired += [(weakref.ref(gateway), gateway.channel) for gateway in self._gateways]
+        self._gateways = [self._open(gateway.address, files) for gateway in self._gateways]
+        self._tls_files = files
 
     def close(self) -> None:
         self.closed.set()
-        for gateway in [] if self._has_orphaned_calls else self._gateways:
-            gateway.channel.close()
+        if self._has_orphaned_calls:
+            return
+        with self._tls_lock:
+            channels = [gateway.channel for gateway in self._gateways] + [channel for _, channel in self._retired]
+        for channel in channels:
+            channel.close()
 
     def _abandon_channels(self) -> None:
         """Closing or freeing a channel would wait forever for a call whose thread did not start."""
         import ctypes
 
         self._has_orphaned_calls = True
-        ctypes.pythonapi.Py_IncRef(ctypes.py_object(self._gateways))
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object((self._gateways, self._retired)))
 
     def is_inherited(self) -> bool:
         """Whether this process is a fork of the one that made the connection. No thread survives a fork."""
@@ -158,17 +188,21 @@ class Connection:
 
     def gateway(self) -> Gateway:
         self.check_process()
+        if self._tls and time.monotonic() - self._tls_checked_at >= _TLS_CHECK_INTERVAL:
+            with self._tls_lock:
+                if not self.closed.is_set() and not self._has_orphaned_calls:
+                    self._follow_tls_files(self._tls)
         if self.closed.is_set():
             raise ClosedError()
         return self._gateways[self._current]
 
     def is_current(self, gateway: Gateway) -> bool:
-        return self._gateways[self._current] is gateway
+        return self._gateways[self._current].address == gateway.address
 
     def avoid(self, gateway: Gateway) -> None:
         """Moves new calls to the next address, unless another failed call has done so already."""
         current = self._current
-        if self._gateways[current] is gateway:
+        if self._gateways[current].address == gateway.address:
             self._current = (current + 1) % len(self._gateways)
 
     def metadata(self, gateway: Gateway) -> tuple[tuple[str, str], ...]:
@@ -193,7 +227,7 @@ class Connection:
         """Returns the exception for a call that began at `started`, and prepares the next attempt."""
         if self.closed.is_set():
             return ClosedError()
-        error = from_status(failure, gateway.address, tls=self._tls, stream=stream)
+        error = from_status(failure, gateway.address, tls=self._tls is not None, stream=stream)
         if error.retriable:
             self.avoid(gateway)
         elif isinstance(error, AuthenticationError) and self._authorization:

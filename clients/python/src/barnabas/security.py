@@ -10,6 +10,7 @@ import json
 import math
 import os
 import secrets
+import ssl
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -18,8 +19,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal, TypeAlias
-
-import grpc
 
 from .errors import AuthenticationError, UnavailableError
 from .v1.authentication_service_pb2 import AuthenticateRequest, AuthenticateResponse
@@ -31,7 +30,7 @@ _MAX_ITERATIONS = 16384
 
 @dataclass(frozen=True)
 class TLS:
-    """Encrypts connections. All files are in PEM format."""
+    """Encrypts connections. All files are in PEM format. Replaced files are used for new calls within 5 seconds."""
 
     ca: str | os.PathLike[str] | None = None
     """The trusted CAs. Default: the public CAs that gRPC trusts."""
@@ -42,12 +41,20 @@ class TLS:
     server_name: str | None = None
     """The name to expect in the server's certificate. Default: the host of the address."""
 
-    def _credentials(self) -> grpc.ChannelCredentials:
+    def _read(self) -> tuple[bytes | None, ...]:
+        """The CAs, the key and the certificate."""
         if self.key and not self.certificate:
             raise ValueError("TLS(key=...) requires certificate=... too.")
         files = (self.ca, self.key or self.certificate, self.certificate)
-        ca, key, certificate = (Path(file).read_bytes() if file else None for file in files)
-        return grpc.ssl_channel_credentials(ca, key, certificate)
+        return tuple(Path(file).read_bytes() if file else None for file in files)
+
+    def _validate(self) -> None:
+        """Raises OSError if a file is incomplete, or the key does not match the certificate."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        if self.ca:
+            context.load_verify_locations(self.ca)
+        if self.certificate:
+            context.load_cert_chain(self.certificate, self.key, password="")
 
 
 class Credentials(ABC):
