@@ -113,7 +113,7 @@ func TestTheClientAuthenticates(t *testing.T) {
 		check(t, command.Run())
 		client := secured.Client(t, barnabas.WithCA(other+"/certs/ca.pem"), barnabas.WithPlain("ann", password))
 		check(t, os.WriteFile(other+"/certs/ca.pem", must(os.ReadFile(folder+"/certs/ca.pem")), 0o600))
-		check(t, second(client.ListTopics(t.Context())))
+		must(client.ListTopics(t.Context()))
 	})
 
 	t.Run("without TLS", func(t *testing.T) {
