@@ -29,8 +29,16 @@ import {
 } from '@barnabas/api';
 import type { LocalLinks, MetadataService } from '@barnabas/api';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
-import { service } from '@barnabas/rpc';
-import type { BoundAddress, Connector, Environment, NotReady, Role, ServiceRegistration } from '@barnabas/rpc';
+import { serverEnvironment, service } from '@barnabas/rpc';
+import type {
+  BoundAddress,
+  Connector,
+  Environment,
+  NotReady,
+  Role,
+  ServerEnvironment,
+  ServiceRegistration,
+} from '@barnabas/rpc';
 import { makeSchemasTopic, schemaService, SchemaRegistry } from '@barnabas/schemas/registry';
 import type { ObjectStore } from '@barnabas/store';
 import { RoutedShares, SubscribeMetrics, SubscribeService, TransactService } from '@barnabas/api/subscribe';
@@ -135,7 +143,7 @@ class Broker implements Role {
   readonly services: readonly ServiceRegistration[];
   readonly failed: Promise<never>;
   readonly #failure = deferred<never>();
-  readonly #environment: Environment;
+  readonly #environment: ServerEnvironment;
   readonly #clock: ClusterClock;
   readonly #metrics: BrokerMetrics;
   readonly #tenants: TenantMeter;
@@ -171,9 +179,10 @@ class Broker implements Role {
     const toControllers = options.controllers ?? connector;
     const nodeId = config['node.id'];
     const controllers = ControllerDirectory.of(config);
-    const logger = options.environment.logger.child({ role: 'broker', nodeId });
-    const { timers, random, metrics } = options.environment;
-    const clock = new ClusterClock({ clock: options.environment.clock, logger });
+    const environment = serverEnvironment(options.environment);
+    const logger = environment.logger.child({ role: 'broker', nodeId });
+    const { timers, random, metrics } = environment;
+    const clock = new ClusterClock({ clock: environment.clock, logger });
     this.#clock = clock;
     metrics.sampled(
       {
@@ -183,7 +192,7 @@ class Broker implements Role {
       () => Number(clock.isSuspect),
     );
     const configured = configuredBroker(nodeId, brokerConfigEntries(config));
-    this.#environment = { ...options.environment, logger, clock };
+    this.#environment = { ...environment, logger, clock };
     this.failed = this.#failure.promise;
     // The program that runs the role awaits `failed`. If nothing does, the rejection must not crash the process.
     this.failed.catch(() => {});
@@ -246,7 +255,7 @@ class Broker implements Role {
       }),
     });
     const makeTopic = () => makeSchemasTopic({ source, controller: this.#controller });
-    this.#schemas = new SchemaRegistry({ router: this.#routing.router, makeTopic, memory: this.#environment.memory });
+    this.#schemas = new SchemaRegistry({ router: this.#routing.router, makeTopic });
     this.#follower.addPublisher(this.#routing.view);
     this.#follower.addPublisher(this.#metadataService.publisher);
     options.observer?.onMetadata(source);
@@ -288,12 +297,7 @@ class Broker implements Role {
       service(v1.ShareServiceDefinition, this.#shares.handlers, this.#fail),
       schemaService(this.#schemas, this.#fail),
       this.#metadataService.registration,
-      replicationService(
-        () => (this.#isServing ? this.#node : undefined),
-        this.#repair,
-        options.environment.timers,
-        this.#fail,
-      ),
+      replicationService(() => (this.#isServing ? this.#node : undefined), this.#repair, timers, this.#fail),
       adminForwarder({
         source,
         controller: this.#controller,

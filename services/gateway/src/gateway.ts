@@ -34,8 +34,16 @@ import {
 import type { CallerAccess, MetadataService, PortAccess } from '@barnabas/api';
 import { ProduceHandler, WriteBudget } from '@barnabas/api/log';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { service, watchPauses } from '@barnabas/rpc';
-import type { BoundAddress, Connector, Environment, NotReady, Role, ServiceRegistration } from '@barnabas/rpc';
+import { serverEnvironment, service, watchPauses } from '@barnabas/rpc';
+import type {
+  BoundAddress,
+  Connector,
+  Environment,
+  NotReady,
+  Role,
+  ServerEnvironment,
+  ServiceRegistration,
+} from '@barnabas/rpc';
 import {
   RoutedShares,
   ServedGroupService,
@@ -117,7 +125,7 @@ class GatewayRole implements Gateway {
   readonly name = 'gateway';
   readonly services: readonly ServiceRegistration[];
   readonly #options: GatewayOptions;
-  readonly #environment: Environment;
+  readonly #environment: ServerEnvironment;
   readonly #clockCheck: ClockCheck | undefined;
   readonly #failure: Deferred<never> = deferred<never>();
   readonly #controller: ControllerClient;
@@ -146,7 +154,11 @@ class GatewayRole implements Gateway {
     const logger = options.environment.logger.child({ role: 'gateway' });
     const checkedClock =
       options.checksClock === true ? new ClusterClock({ clock: options.environment.clock, logger }) : undefined;
-    const environment = { ...options.environment, logger, clock: checkedClock ?? options.environment.clock };
+    const environment = serverEnvironment({
+      ...options.environment,
+      logger,
+      clock: checkedClock ?? options.environment.clock,
+    });
     const { clock, timers, random } = environment;
     const controllers = ControllerDirectory.of(config);
     this.#options = options;

@@ -20,14 +20,14 @@ import type { MetadataSource } from '@barnabas/metadata';
 import { accessOf, LocalServer } from '@barnabas/api';
 import type { PortAccess } from '@barnabas/api';
 import { toBarnabasError } from '@barnabas/protocol';
-import type { Environment, Role } from '@barnabas/rpc';
+import type { Role, ServerEnvironment } from '@barnabas/rpc';
 import { gatewaySetName } from './gateway-set-name.js';
 import type { NodeConfig } from './node-config.js';
 import type { NodeSecurity } from './node-security.js';
 
 export interface KafkaPortParts {
   readonly config: NodeConfig;
-  readonly environment: Environment;
+  readonly environment: ServerEnvironment;
   readonly security: NodeSecurity;
   /** For a broker without a gateway: creates a gateway that opens no port. */
   readonly innerGateway: (config: GatewayConfig) => Gateway;

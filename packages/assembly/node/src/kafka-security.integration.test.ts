@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
-import { SeededRandom, silentLogger, VirtualTime } from '@barnabas/common';
+import { MemoryBudget, SeededRandom, silentLogger, VirtualTime } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import { PrometheusMetrics, systemClock, systemTimers } from '@barnabas/common/node';
 import { createGateway, gatewayConfig } from '@barnabas/gateway';
@@ -138,6 +138,7 @@ test('certificates identify clients, and can be renewed while connections are op
     random: new SeededRandom(1),
     logger: silentLogger,
     metrics: new PrometheusMetrics({ processMetrics: false }),
+    memory: MemoryBudget.unlimited(systemTimers),
   };
   const bootstrap = formatAddress({ host, port: controllerPort });
   const gateway: Gateway = createGateway({

@@ -30,7 +30,7 @@ import type { Gateway, GatewayOptions } from '@barnabas/gateway';
 import type * as KafkaSource from '@barnabas/kafka-source';
 import { ControllerClient, ControllerDirectory } from '@barnabas/metadata/follower';
 import { LocalNetwork, createConnector } from '@barnabas/rpc';
-import type { Connector, Environment, NotReady, Role, ServiceRegistration } from '@barnabas/rpc';
+import type { Connector, NotReady, Role, ServerEnvironment, ServiceRegistration } from '@barnabas/rpc';
 import { openLogDisks } from '@barnabas/log';
 import { checkDatabaseFiles } from '@barnabas/store';
 import type { ObjectStore } from '@barnabas/store';
@@ -172,7 +172,7 @@ async function startRoles(
   setTaskMemory(memory);
   limitMatchCpu();
   sampleMemory(ownMetrics, memory);
-  const shared: Environment = { ...createEnvironment(options.logger, ownMetrics), tracer, memory };
+  const shared: ServerEnvironment = { ...createEnvironment(options.logger, ownMetrics), tracer, memory };
   const logLevel = options.logLevel?.now ?? 'info';
   const brokers = options.isOneOfSeveral
     ? undefined
@@ -182,7 +182,7 @@ async function startRoles(
   const directories = directoriesOf(config, brokers === undefined);
   sampleDisks(ownMetrics, directories);
   const disks = new NodeDisks({ ...shared, directories, dataDir, timeoutMs: config.node['barnabas.disk.timeout.ms'] });
-  const environment: Environment = { ...shared, disks: disks.monitors };
+  const environment: ServerEnvironment = { ...shared, disks: disks.monitors };
   const directoryPaths = directories.map((one) => one.directory);
   const released = releaseReservedSpace(directoryPaths);
   if (released.length > 0) {
@@ -413,7 +413,7 @@ async function loadEdges(
   return loaded.filter((make) => make !== undefined);
 }
 
-function createEnvironment(logger: Logger, metrics: Metrics): Environment {
+function createEnvironment(logger: Logger, metrics: Metrics): Omit<ServerEnvironment, 'memory'> {
   return { clock: systemClock, timers: systemTimers, random: systemRandom, probe: tcpProbe, logger, metrics };
 }
 
@@ -491,7 +491,7 @@ function secureListeners(listeners: readonly Listener[], role: RoleName, parts: 
 interface NodeParts {
   readonly dataDir: string;
   readonly config: NodeConfig;
-  readonly environment: Environment;
+  readonly environment: ServerEnvironment;
   readonly metricsPage: MetricsPage;
   /** Connects to brokers. */
   readonly connector: Connector;

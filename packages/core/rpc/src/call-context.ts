@@ -6,7 +6,7 @@ import { setMaxListeners } from 'node:events';
 import type { BarnabasError } from '@barnabas/protocol';
 import { ANONYMOUS_PRINCIPAL, CLIENT_ID_HEADER, ConnectionCallers } from './caller.js';
 import type { Caller } from './caller.js';
-import { peerHost } from './types.js';
+import { peerHost, UNMETERED } from './types.js';
 import type { CallContext, StreamMemory } from './types.js';
 
 /** Notifies a handler, at most once, that its caller is gone. */
@@ -75,8 +75,8 @@ class LazyContext implements CallContext {
     this.#cancellation = cancellation;
   }
 
-  get memory(): StreamMemory | undefined {
-    return this.#facts.memory;
+  get memory(): StreamMemory {
+    return this.#facts.memory ?? UNMETERED;
   }
 
   get caller(): Caller {

@@ -69,8 +69,8 @@ export interface CallContext {
   readonly signal: AbortSignal;
   /** Milliseconds until the caller's deadline when the call arrived; undefined if it set none. */
   readonly timeoutMs: number | undefined;
-  /** Present on a stream whose server has a memory budget. */
-  readonly memory?: StreamMemory | undefined;
+  /** It is UNMETERED for a call whose responses the transport does not charge, such as a unary one. */
+  readonly memory: StreamMemory;
 }
 
 /**
@@ -90,6 +90,16 @@ export interface StreamMemory {
   /** Keeps the message that is being delivered charged, even after the stream closes, until the result is called. */
   keepRequest(): (() => void) | undefined;
 }
+
+/** Charges nothing, and grants everything. */
+export const UNMETERED: StreamMemory = {
+  isAborted: false,
+  tryHold: () => true,
+  whenAvailable: (_bytes, resume) => resume(),
+  hold() {},
+  release() {},
+  keepRequest: () => undefined,
+};
 
 /** Receives the events of one stream end. Set it with `handle` before the first message. */
 export interface StreamListener<In> {

@@ -269,7 +269,7 @@ export function readRecords(
           if (isDone) break;
           const result = shouldStop(record);
           isDone = result instanceof Promise ? await result : result;
-          const pause = systemTimers.slicer?.pause();
+          const pause = systemTimers.slicer.pause();
           if (pause !== undefined) await pause;
         }
       } catch (error) {

@@ -14,7 +14,7 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { bodyMemoryOf, writeChunk } from '@barnabas/common/node';
 import { mapInSteps, percentDecode, runSliced } from '@barnabas/common';
-import type { Steps, Timers } from '@barnabas/common';
+import type { ServerTimers, Steps } from '@barnabas/common';
 import type { HttpSite } from '@barnabas/common/node';
 import {
   BarnabasError,
@@ -61,7 +61,7 @@ export class HttpApi implements HttpSite {
   readonly path = ROOT;
   readonly #localServer: LocalServer;
   readonly #guard: OriginGuard;
-  readonly #timers: Timers;
+  readonly #timers: ServerTimers;
   /** The streaming responses in progress. */
   readonly #reading = new Set<() => void>();
 
@@ -261,7 +261,7 @@ function toLine({ key, value, headers, timestampMs: timestamp, topic, partition,
 
 /** With the `idempotency-key` header, a retried request writes no duplicates. */
 async function produce(
-  timers: Timers,
+  timers: ServerTimers,
   log: Log,
   topic: string,
   input: Parameters,
@@ -306,13 +306,13 @@ async function produce(
 }
 
 /** Resolves in a new turn, because the call then visits every header in one step. */
-async function measure(timers: Timers, entries: readonly v1.ProduceEntry[]): Promise<number> {
+async function measure(timers: ServerTimers, entries: readonly v1.ProduceEntry[]): Promise<number> {
   const overhead = estimateBytes(undefined);
   const sizes = await runSliced(
     timers,
     mapInSteps(entries, 1, (entry) => estimateBytes(entry) - overhead),
   );
-  await timers.slicer?.nextTurn();
+  await timers.slicer.nextTurn();
   return sizes.reduce((sum, bytes) => sum + bytes, overhead);
 }
 

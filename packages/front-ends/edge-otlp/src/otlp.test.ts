@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
-import { silentLogger } from '@barnabas/common';
+import { MemoryBudget, silentLogger } from '@barnabas/common';
 import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
 import { BarnabasError, errorToProto, otlp, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -72,6 +72,7 @@ beforeEach(() => {
   localServer = new LocalServer({ secure: (unchanged) => unchanged }, services, {
     clock: systemClock,
     timers: systemTimers,
+    memory: MemoryBudget.unlimited(systemTimers),
     random: systemRandom,
     logger: silentLogger,
     metrics: new PrometheusMetrics({ processMetrics: false }),

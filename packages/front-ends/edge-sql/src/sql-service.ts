@@ -10,7 +10,7 @@ import { BarnabasClient } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { BarnabasError, stringifyJson, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
-import type { CallContext, Environment, FaultListener, ResponseStream, ServiceRegistration } from '@barnabas/rpc';
+import type { CallContext, FaultListener, ResponseStream, ServerEnvironment, ServiceRegistration } from '@barnabas/rpc';
 import type * as sqlModule from '@barnabas/sql';
 import type { Answer, Caller, SqlEngine } from '@barnabas/sql';
 import { LocalServer, LOCAL_ADDRESS, SQL_TOPIC } from '@barnabas/edge/local-server';
@@ -20,7 +20,7 @@ import type { ClusterNames } from './topic-and-tenant-names.js';
 export interface SqlServiceOptions {
   readonly isEnabled: boolean;
   readonly router: ClusterRouter;
-  readonly environment: Environment;
+  readonly environment: ServerEnvironment;
   readonly makeTopic: () => Promise<void>;
   readonly names: ClusterNames;
   /**
@@ -196,7 +196,7 @@ export class SqlSite {
         client,
         log,
         signal,
-        memory: memory && {
+        memory: {
           budget: memory,
           client: { protocol: 'sql', address, principal, clientId: effectiveCaller.clientId },
         },

@@ -14,15 +14,15 @@ import type { Address, NamedAddress } from '@barnabas/common/config';
 import type { HttpSite } from '@barnabas/common/node';
 import type { MetadataPublisher } from '@barnabas/metadata';
 import type { CallerAccess, LocalServer, PortAccess, SessionStore } from '@barnabas/api';
-import type { Environment, FaultListener, ServiceRegistration } from '@barnabas/rpc';
+import type { FaultListener, ServerEnvironment, ServiceRegistration } from '@barnabas/rpc';
 
 /** The dependencies that a node provides to each edge. */
 export interface EdgeParts {
   /**
    * The clock, timers, randomness and logger, and the node's metrics registry, to which an edge adds its own metrics.
    */
-  readonly environment: Environment;
-  readonly router: ClusterRouter;
+  readonly environment: ServerEnvironment;
+  readonly router: ClusterRouter<ServerEnvironment>;
   /** Calls the node's services on behalf of a client. Returns undefined if the node cannot identify callers. */
   readonly localServer: () => LocalServer | undefined;
   readonly callers: CallerAccess | undefined;

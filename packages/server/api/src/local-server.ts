@@ -22,8 +22,8 @@ import type {
   CertificateMapping,
   Channel,
   Connector,
-  Environment,
   Identity,
+  ServerEnvironment,
   ServiceRegistration,
 } from '@barnabas/rpc';
 import type { Access } from '@barnabas/metadata/acls';
@@ -126,7 +126,7 @@ export class LocalServer {
   constructor(
     private readonly access: CallerAccess,
     services: readonly ServiceRegistration[],
-    readonly environment: Environment,
+    readonly environment: ServerEnvironment,
     /** Set `givesMessages` if callers keep no reference to the messages that they send. */
     { givesMessages = false }: { readonly givesMessages?: boolean } = {},
   ) {

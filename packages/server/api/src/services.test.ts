@@ -1,4 +1,5 @@
 /** MetadataService and AdminService on a broker and a gateway, over an in-process network. */
+import { MemoryBudget, VirtualTime } from '@barnabas/common';
 import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { rejectAll, service } from '@barnabas/rpc';
 import { forControllerCalls } from '@barnabas/metadata/admin';
@@ -122,7 +123,13 @@ describe('metadata', () => {
 function admin(address: string, options: Partial<AdminForwarderOptions> = {}) {
   network.serve(
     address,
-    adminForwarder({ source, controller: noController, connector: network.connector, ...options }),
+    adminForwarder({
+      memory: MemoryBudget.unlimited(new VirtualTime()),
+      source,
+      controller: noController,
+      connector: network.connector,
+      ...options,
+    }),
   );
   return network.connector.channel(address).client(v1.AdminServiceDefinition);
 }
@@ -241,7 +248,12 @@ describe('administration', () => {
     source.write(broker(3, false));
     const calls: string[] = [];
     // Another node listens at broker 3's address, and would forward the call to broker 3 again.
-    const handlers = adminForwarder({ source, controller: noController, connector: network.connector });
+    const handlers = adminForwarder({
+      memory: MemoryBudget.unlimited(new VirtualTime()),
+      source,
+      controller: noController,
+      connector: network.connector,
+    });
     const { describeConfigs } = handlers.handlers as {
       describeConfigs: (...args: unknown[]) => Promise<v1.DescribeConfigsResponse>;
     };

@@ -1,5 +1,5 @@
 /** Unit tests of the pure components, for cases that the tests of a whole log do not reach. */
-import { SeededRandom } from '@barnabas/common';
+import { MemoryBudget, SeededRandom, VirtualTime } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
 import * as fc from 'fast-check';
 import { decodeKey, encodeKey, keyAt, keyAfterSegmentEnd } from './segments/keys.js';
@@ -181,7 +181,7 @@ describe('the tail cache', () => {
   it('the tail cache never evicts unwritten batches, evicts the oldest first, and tracks its size', () => {
     const random = new SeededRandom(5);
     for (let run = 0; run < 50; run++) {
-      const cache = new TailCache(3000);
+      const cache = new TailCache(3000, MemoryBudget.unlimited(new VirtualTime()));
       const tails = [cache.newTail(), cache.newTail(), cache.newTail()].map((tail) => ({ tail, end: 0, written: 0 }));
       for (let step = 0; step < 100; step++) {
         const one = tails[random.below(3)];
@@ -215,7 +215,7 @@ describe('the tail cache', () => {
   });
 
   it('the tail cache evicts a busy log’s large written batches without evicting the small batches of other logs', () => {
-    const cache = new TailCache(64 * 1024 * 1024);
+    const cache = new TailCache(64 * 1024 * 1024, MemoryBudget.unlimited(new VirtualTime()));
     const [slow, fast] = [cache.newTail(), cache.newTail()];
     const append = (tail: typeof slow, baseOffset: number, size: number) => {
       const bytes = batchOf(['v'.repeat(size)], { baseOffset });
@@ -231,7 +231,7 @@ describe('the tail cache', () => {
   });
 
   it('the tail cache counts the whole buffer of large batches once, until the last of them is dropped', () => {
-    const cache = new TailCache(2 ** 26);
+    const cache = new TailCache(2 ** 26, MemoryBudget.unlimited(new VirtualTime()));
     const batch = batchOf(['v'.repeat(10_000)]);
     const request = Buffer.alloc(1_000_000, batch);
     const tails = [cache.newTail(), cache.newTail()];
@@ -244,7 +244,7 @@ describe('the tail cache', () => {
   });
 
   it('the tail cache evicts a small batch once a cache full of later ones has passed through the slabs', () => {
-    const cache = new TailCache(10_000);
+    const cache = new TailCache(10_000, MemoryBudget.unlimited(new VirtualTime()));
     const [quiet, busy] = [cache.newTail(), cache.newTail()];
     const bytes = batchOf(['v'.repeat(4_000)]);
     for (const tail of [quiet, busy, busy]) {
@@ -256,7 +256,7 @@ describe('the tail cache', () => {
   });
 
   it('the tail cache returns a cached batch unchanged', () => {
-    const tail = new TailCache(1000).newTail();
+    const tail = new TailCache(1000, MemoryBudget.unlimited(new VirtualTime())).newTail();
     const bytes = batchOf(['hello']);
     tail.append({ header: readBatchHeader(bytes), bytes });
     const read = tail.read({ offset: 0, maxBytes: 1e9, maxOffset: 1, minOneBatch: true });

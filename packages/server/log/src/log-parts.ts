@@ -1,6 +1,6 @@
 /** Creates the parts of an open log, connects them, and holds the state that they share. */
 import { EventQueue, formatPartition } from '@barnabas/common';
-import type { Clock, DestructionRule, Logger, Timers } from '@barnabas/common';
+import type { Clock, DestructionRule, Logger, ServerTimers } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { ProducerMemory } from './append/producer-memory.js';
 import { LogCompaction } from './compaction/log-compaction.js';
@@ -28,14 +28,14 @@ import { KeyIndexSwitch } from './key-index/key-index-switch.js';
 
 export interface LogEnvironment {
   readonly clock: Clock;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly logger: Logger;
   readonly metrics: LogMetrics;
   readonly rule: DestructionRule;
   readonly limits: LogLimits;
   readonly storage: LogStorage;
   readonly tail: LogTail;
-  readonly producerMemory?: ProducerMemory | undefined;
+  readonly producerMemory: ProducerMemory;
   readonly keyIndex: KeyIndexStore;
   readonly fetcher: () => RangeFetcher;
   /** See DirectoryRepairs.requestReopen. */

@@ -1,6 +1,6 @@
 /** Builders and a test environment for this package. Not exported. */
-import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
-import type { Logger, MemoryBudget } from '@barnabas/common';
+import { MemoryBudget, noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
+import type { Logger } from '@barnabas/common';
 import { BatchBuilder, buildTransactionMarker, decodeRecords } from '@barnabas/protocol';
 import type {
   BarnabasError,
@@ -98,6 +98,7 @@ export class World {
   async manager(owner: { readonly clusterId?: string; readonly nodeId?: number } = {}): Promise<LogManager> {
     const generation = this.#generation;
     const logger: Logger = { ...silentLogger, warn: (message) => this.warnings.push(message) };
+    const memory = this.options.budget ?? MemoryBudget.unlimited(this.time);
     this.#manager ??= await openLogManager({
       clock: this.time,
       // The timers of a crashed broker never fire.
@@ -107,7 +108,7 @@ export class World {
       },
       logger: this.options.logger ?? logger,
       metrics: noMetrics,
-      memory: this.options.budget,
+      memory,
       peers: this.options.peers,
       directory: this.directory,
       clusterId: owner.clusterId ?? 'cluster-a',
@@ -119,7 +120,14 @@ export class World {
       limits: { journalBytes: 0, minJournaledWrites: 1, ...this.options.limits },
       ...(this.options.objects === undefined
         ? {}
-        : { remote: new RemoteStore({ objects: this.options.objects, clusterId: 'cluster-a', metrics: noMetrics }) }),
+        : {
+            remote: new RemoteStore({
+              objects: this.options.objects,
+              clusterId: 'cluster-a',
+              metrics: noMetrics,
+              memory,
+            }),
+          }),
       // Ignore callbacks from a crashed broker.
       onOffline: (_log, error) => generation === this.#generation && this.offline.push(error),
     });

@@ -11,7 +11,7 @@ import type {
   Logger,
   MemoryBudget,
   Metrics,
-  Timers,
+  ServerTimers,
 } from '@barnabas/common';
 import type { BarnabasError, BatchBudget } from '@barnabas/protocol';
 import type { Disk, DiskSpace, StoreFactory } from '@barnabas/store';
@@ -498,11 +498,10 @@ export interface LogManager {
 
 export interface LogManagerOptions {
   readonly clock: Clock;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Without it, only `limits` apply. */
-  readonly memory?: MemoryBudget | undefined;
+  readonly memory: MemoryBudget;
   /** Kafka's log.dir. */
   readonly directory: string;
   /** The other directories of Kafka's log.dirs. */

@@ -2,6 +2,7 @@
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { MetadataImage } from '@barnabas/metadata';
 import { CONSUMER_OFFSETS_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '@barnabas/protocol';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import { GroupCoordinator } from '../group/group-coordinator.js';
 import type { GroupCoordinatorOptions } from '../group/group-coordinator.js';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
@@ -60,7 +61,7 @@ export function createTransactions(
   options: ReplicaNodeOptions,
   parts: CoordinatorParts,
   groups: GroupCoordinator,
-  router: ClusterRouter,
+  router: ClusterRouter<ServerEnvironment>,
 ): Transactions {
   const { config, environment, follower, controller, onFault, confirmLeadership } = options;
   const { clock, timers, logger, metrics } = environment;
@@ -89,7 +90,11 @@ export function createTransactions(
   return { coordinator, groups, driver: parts.driver, gate: parts.gate, lookup: parts.lookup, clock };
 }
 
-export function createShares(options: ReplicaNodeOptions, parts: CoordinatorParts, router: ClusterRouter): Shares {
+export function createShares(
+  options: ReplicaNodeOptions,
+  parts: CoordinatorParts,
+  router: ClusterRouter<ServerEnvironment>,
+): Shares {
   const { config, configs, environment, follower, controller, onFault, confirmLeadership } = options;
   const { clock, timers, logger, metrics } = environment;
   const topic = { source: follower, controller, timeoutMs: config['request.timeout.ms'], logger };

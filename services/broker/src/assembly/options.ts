@@ -3,7 +3,7 @@ import type { ClusterRouter } from '@barnabas/client/internals';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import type { MetadataSource } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
-import type { Environment } from '@barnabas/rpc';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import type { SchemaRegistry } from '@barnabas/schemas/registry';
 import type { ObjectStore } from '@barnabas/store';
 import type { BrokerConfig } from '../config.js';
@@ -37,7 +37,7 @@ export interface ReplicaNodeOptions {
   readonly config: BrokerConfig;
   /** The id to assign if the log directory is new. */
   readonly newDirectoryId?: string;
-  readonly environment: Environment;
+  readonly environment: ServerEnvironment;
   readonly openLogs: OpenLogs;
   readonly coordinator?: ChangeCoordinator;
   /** Tiered storage for older segments. If absent, they stay on the local disk. */
@@ -64,7 +64,7 @@ export interface ReplicaNodeOptions {
   /** Sends the state of the disks to the controller now. */
   readonly reportDisks?: () => void;
   /** Routes calls to leaders and coordinators. If absent, transactions are unavailable on this broker. */
-  readonly router?: ClusterRouter;
+  readonly router?: ClusterRouter<ServerEnvironment>;
   /** Creates internal topics. */
   readonly controller: Pick<ControllerClient, 'createInternalTopic'>;
   /** Required for mirroring on this broker, along with `router`. */

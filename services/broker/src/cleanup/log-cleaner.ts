@@ -23,7 +23,7 @@ export interface LogCleanerOptions extends TaskEnvironment {
   readonly maxBytesPerSecond: number;
   /** Size of the key map. A log with more keys takes several passes. */
   readonly maxMapBytes: number;
-  readonly memory?: MemoryBudget | undefined;
+  readonly memory: MemoryBudget;
 }
 
 /** Map slots per offset, so that the map does not fill up even if every record has a distinct key. */
@@ -85,8 +85,8 @@ export class LogCleaner {
     if (plan?.isDue === true) {
       const mapBytes = this.#mapBytes(plan.to - plan.from, job);
       const keys = new KeyMap(mapBytes);
-      const holder = memory?.holder('storage');
-      holder?.charge(mapBytes);
+      const holder = memory.holder('storage');
+      holder.charge(mapBytes);
       const result = await log
         .compact({
           ...input,
@@ -95,7 +95,7 @@ export class LogCleaner {
           pace: (bytes) => this.#pacer.take(bytes).then(job.progressed),
           isOver: () => this.task.isStopped,
         })
-        .finally(() => holder?.close());
+        .finally(() => holder.close());
       logger.debug('Compacted log', { topic: partition.topic, partition: partition.partition, ...result });
     }
     const blockedBy = this.#blockingReason(partition, log);
@@ -104,7 +104,7 @@ export class LogCleaner {
 
   #mapBytes(offsets: number, { isAlone }: Job): number {
     const { maxMapBytes, memory } = this.options;
-    const unpinnedBytes = memory === undefined ? Infinity : memory.limitBytes - memory.pinnedBytes;
+    const unpinnedBytes = memory.limitBytes - memory.pinnedBytes;
     const maxBytes = Math.min(
       isAlone ? maxMapBytes : maxMapBytes * SIDE_MAP_SHARE,
       Math.max(MIN_MAP_BYTES, unpinnedBytes * BUDGET_SHARE),

@@ -19,7 +19,7 @@ export interface LogCleanupOptions extends TaskEnvironment {
   readonly logs: LogManager;
   readonly remote: RemoteStore | undefined;
   readonly metrics: Metrics;
-  readonly memory?: MemoryBudget | undefined;
+  readonly memory: MemoryBudget;
 }
 
 export class LogCleanup {

@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
+import { VirtualTime } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { ReplicaLog } from './replica-log.js';
 import type { ReplicaLogParts } from './replica-log.js';
@@ -12,7 +13,7 @@ test('a request counts the lag of at most 32 positions at a time', async () => {
     return to - from;
   };
   const parts = {
-    timers: {},
+    timers: new VirtualTime(),
     lookup: { partition: () => ({ leaderEpoch: 0, highWatermark: 100 }) },
     driver: { openForReading: async () => ({ countRecords }) },
     requireCurrentLeader: async () => undefined,

@@ -9,7 +9,7 @@
  * With READ_COMMITTED, `latest` is the last stable offset.
  */
 import { ConcurrencyLimit, InvariantError } from '@barnabas/common';
-import type { Clock, Timers } from '@barnabas/common';
+import type { Clock, ServerTimers } from '@barnabas/common';
 import { mapPaced } from '@barnabas/common/system';
 import type { PartitionLog, TimestampAndOffset } from '@barnabas/log';
 import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/api/log';
@@ -48,7 +48,7 @@ export class ReplicaLog implements LogReads {
   readonly limits = LIMITS;
   readonly isRouted = false;
   readonly clock: Clock;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly onFault: (fault: InvariantError) => void;
   readonly #listeners = new Set<() => void>();
 
@@ -58,7 +58,7 @@ export class ReplicaLog implements LogReads {
     this.onFault = parts.onFault;
   }
 
-  open(sink: ReadSink, caller?: Caller, memory?: StreamMemory): PartitionReads {
+  open(sink: ReadSink, caller: Caller | undefined, memory: StreamMemory): PartitionReads {
     const isFromNode = caller?.isNode === true || (caller?.address === LOCAL_PEER && caller.gateway === undefined);
     return new ReplicaReads(this.parts, sink, memory, isFromNode);
   }
@@ -70,7 +70,7 @@ export class ReplicaLog implements LogReads {
     const limit = entries.length > MAX_RECORD_LOOKUPS ? new ConcurrencyLimit(MAX_RECORD_LOOKUPS) : undefined;
     const limited: Limited = (read) =>
       limit?.run(async () => {
-        await this.timers.slicer?.pause();
+        await this.timers.slicer.pause();
         return read();
       }) ?? read();
     const respond = (entry: v1.ListOffsetsEntry): Promise<v1.ListOffsetsResult> => {

@@ -1,5 +1,7 @@
-import { VirtualTime } from '@barnabas/common';
+import { ReadAdmission } from './read-admission.js';
+import { MemoryBudget, VirtualTime } from '@barnabas/common';
 import { BatchBuilder, forEachBatch, NO_PRODUCER, v1 } from '@barnabas/protocol';
+import { UNMETERED } from '@barnabas/rpc';
 import fc from 'fast-check';
 import {
   RecordedStream,
@@ -180,15 +182,20 @@ test('a fetch that is closed after its first message sends no further messages',
   const parts = {
     lookup: { partition: () => partition },
     driver: { listen: () => () => undefined, openForReading: () => Promise.resolve(log) },
+    admission: new ReadAdmission(MemoryBudget.unlimited(new VirtualTime())),
     metrics: { fetched: () => undefined },
     maxMessageBytes: MiB,
   } as unknown as ReplicaReadParts;
   const next: number[] = [];
-  const reads = new ReplicaReads(parts, ({ batches: sent, nextOffset }) => {
-    if (sent.length > 0) next.push(nextOffset);
-    if (next.length === 1) read.close();
-    return true;
-  });
+  const reads = new ReplicaReads(
+    parts,
+    ({ batches: sent, nextOffset }) => {
+      if (sent.length > 0) next.push(nextOffset);
+      if (next.length === 1) read.close();
+      return true;
+    },
+    UNMETERED,
+  );
   const read = reads.read(v1.FetchSubscribe.create({ topic: 't' }));
   reads.grant(MiB);
   for (let round = 0; round < 5; round++) await new Promise((resolve) => setImmediate(resolve));
@@ -222,11 +229,12 @@ describe('a stream that a node shares between its clients', () => {
           read: topic === 'slow' ? slow : async () => result,
         }),
       },
+      admission: new ReadAdmission(MemoryBudget.unlimited(new VirtualTime())),
       metrics: { fetched: (...values: (string | number)[]) => counted.push(values) },
       maxMessageBytes: MiB,
       timers,
     } as unknown as ReplicaReadParts;
-    const reads = new ReplicaReads(parts, () => true, undefined, isFromNode);
+    const reads = new ReplicaReads(parts, () => true, UNMETERED, isFromNode);
     const read = (topic: string) => reads.read(v1.FetchSubscribe.create({ topic }));
     return { timers, pending, counted, reads, read };
   }

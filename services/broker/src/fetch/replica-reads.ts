@@ -18,7 +18,7 @@
  * Protocol: docs/protocols/fetch.md.
  */
 import { InvariantError, assert } from '@barnabas/common';
-import type { Timer, Timers } from '@barnabas/common';
+import type { ServerTimers, Timer } from '@barnabas/common';
 import type { ReadResult } from '@barnabas/log';
 import { endedMessage } from '@barnabas/api/log';
 import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/api/log';
@@ -54,9 +54,9 @@ export interface ReplicaReadParts {
   /** replica.selector.class. If undefined, consumers read from leaders. */
   readonly selector: ReadReplicaSelector | undefined;
   /** Absent without a memory budget. */
-  readonly admission?: ReadAdmission | undefined;
+  readonly admission: ReadAdmission;
   readonly confirmLeadership: ConfirmLeadership;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly metrics: BrokerMetrics;
   /** fetch.max.bytes. */
   readonly maxMessageBytes: number;
@@ -97,7 +97,7 @@ export class ReplicaReads implements PartitionReads {
   constructor(
     private readonly parts: ReplicaReadParts,
     private readonly sink: ReadSink,
-    private readonly memory?: StreamMemory,
+    private readonly memory: StreamMemory,
     private readonly isFromNode = false,
   ) {}
 
@@ -295,7 +295,7 @@ export class ReplicaReads implements PartitionReads {
     const request = { offset, maxBytes, maxOffset, minOneBatch: true, committedOnly: subscription.isCommittedOnly };
     const { admission, hungDisks } = this.parts;
     const source: Pick<typeof log, 'read'> = hungDisks ? { read: (part) => hungDisks.read(log, part) } : log;
-    (admission?.read(source, request, isRemote) ?? source.read(request)).then(
+    admission.read(source, request, isRemote).then(
       (result) => {
         this.#releaseRead(number, reserved);
         try {
@@ -341,7 +341,7 @@ export class ReplicaReads implements PartitionReads {
     } else if (subscription.isBelowMinBytes(bytes, result.nextOffset >= maxOffset)) {
       subscription.state = 'waiting';
       this.#consider(subscription);
-    } else if (bytes === 0 || this.memory?.tryHold(bytes) !== false) {
+    } else if (bytes === 0 || this.memory.tryHold(bytes)) {
       this.#queue(subscription, result);
     } else {
       this.#readAgainLater(subscription, bytes);
@@ -353,7 +353,7 @@ export class ReplicaReads implements PartitionReads {
     this.#enqueue(subscription);
     if (this.#isWaitingForMemory) return;
     this.#isWaitingForMemory = true;
-    this.memory?.whenAvailable(bytes, () => {
+    this.memory.whenAvailable(bytes, () => {
       this.#isWaitingForMemory = false;
       this.#pump();
     });
@@ -393,7 +393,7 @@ export class ReplicaReads implements PartitionReads {
       // Dequeue first: the sink may grant credit during delivery, which re-enters this method.
       this.#unsent.shift();
       if (isWanted) this.#deliver(next);
-      else this.memory?.release(next.bytes);
+      else this.memory.release(next.bytes);
     }
   }
 
@@ -410,8 +410,7 @@ export class ReplicaReads implements PartitionReads {
       if (subscription.isDue(this.#onDue)) this.#enqueue(subscription);
       this.#continueReading();
     }
-    const { memory } = this;
-    this.#send(this.#message(subscription, joined(batches), nextOffset), memory && (() => memory.release(bytes)));
+    this.#send(this.#message(subscription, joined(batches), nextOffset), () => this.memory.release(bytes));
   }
 
   #message({ id, partition }: Subscription, batches: Buffer, nextOffset: number): v1.FetchResponse {

@@ -26,6 +26,7 @@ export function auditService(
       const { results } = await produceOnce(v1.ProduceRequest.create({ acks: v1.Acks.ALL, requestId, entries }), {
         partitionsOf: async () => 1,
         now: () => clock.now(),
+        timers: produce.timers,
         produce: (request) => produce.produce(request, { caller, peer, timeoutMs, internalTopic: AUDIT_TOPIC }),
       });
       const error = results[0]?.error;

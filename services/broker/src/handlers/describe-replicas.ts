@@ -5,7 +5,7 @@
  * Per-partition errors: UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, LEADER_NOT_AVAILABLE, KAFKA_STORAGE_ERROR
  * (the leader's log is offline). A full disk is reported alongside the offsets.
  */
-import type { Clock, Timers } from '@barnabas/common';
+import type { Clock, ServerTimers } from '@barnabas/common';
 import type { LocalReplicas } from '@barnabas/api';
 import { BarnabasError, errorToProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -17,7 +17,7 @@ export interface DescribeReplicasAccess {
   /** Undefined before the logs are open. */
   readonly driver: () => ReplicaDriver | undefined;
   readonly clock: Pick<Clock, 'monotonic'>;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   /** Returns a mirror's progress against its source, or undefined for other partitions. */
   readonly mirror?: (partition: ReplicaPartition) => v1.MirrorProgress | undefined;
 }
@@ -67,7 +67,7 @@ export function localReplicas({ brokerId, driver, clock, timers, mirror }: Descr
       const work = async (): Promise<void> => {
         for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
           results[next[0]] = await withCountedLag(next[1]);
-          await timers.slicer?.pause();
+          await timers.slicer.pause();
         }
       };
       await new Promise((resolve, reject) => {

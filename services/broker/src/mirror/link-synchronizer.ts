@@ -7,7 +7,7 @@
  * cluster's own topics are not mirrored back. Protocol: docs/protocols/mirroring.md, section 5.
  */
 import { InvariantError } from '@barnabas/common';
-import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
+import type { Clock, Logger, ServerTimers, Timer } from '@barnabas/common';
 import type { Admin, MirrorTopicDescription, TopicDescription } from '@barnabas/client';
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
@@ -35,7 +35,7 @@ export interface LinkSynchronizerParts {
   /** The admin client for the local cluster. */
   readonly admin: Admin;
   readonly clock: Clock;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly logger: Logger;
   readonly onFault: (fault: Error) => void;
 }

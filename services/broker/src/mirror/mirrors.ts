@@ -15,7 +15,7 @@ import { mirrorCoordinatorOf } from '@barnabas/api';
 import type { LinkStatus } from '@barnabas/api';
 import { errorFromProto, errorToProto, toBarnabasError } from '@barnabas/protocol';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
-import type { Environment } from '@barnabas/rpc';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import type { ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
 import { writeMarker } from '../transaction/complete-participants.js';
 import { LinkSynchronizer } from './link-synchronizer.js';
@@ -29,7 +29,7 @@ import { notServingError } from '../not-available.js';
 
 export interface MirrorsOptions {
   readonly nodeId: number;
-  readonly environment: Environment;
+  readonly environment: ServerEnvironment;
   readonly image: () => MetadataImage;
   readonly driver: ReplicaDriver;
   readonly controller: MirrorController;

@@ -1,12 +1,12 @@
 /** The patterns of one link. Each is compiled once, in slices, even if it is not valid. */
 import { runSliced } from '@barnabas/common';
-import type { Timers } from '@barnabas/common';
+import type { ServerTimers } from '@barnabas/common';
 import { TopicPattern } from '@barnabas/protocol';
 
 export class NameFilters {
   readonly #patterns = new Map<string, Promise<TopicPattern>>();
 
-  constructor(private readonly timers: Pick<Timers, 'slicer'>) {}
+  constructor(private readonly timers: Pick<ServerTimers, 'slicer'>) {}
 
   /** Matches names that fit `include` but not `exclude`, which may be empty. Rejects with INVALID_REGULAR_EXPRESSION. */
   async get(include: string, exclude: string): Promise<(name: string) => boolean> {
@@ -22,7 +22,7 @@ export class NameFilters {
   }
 
   async #compile(source: string): Promise<TopicPattern> {
-    await this.timers.slicer?.pause();
+    await this.timers.slicer.pause();
     return runSliced(this.timers, TopicPattern.compileInSteps(source));
   }
 }

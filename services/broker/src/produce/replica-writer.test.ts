@@ -1,3 +1,4 @@
+import { VirtualTime } from '@barnabas/common';
 import { BatchBuilder, v1 } from '@barnabas/protocol';
 import { ReplicaWriter } from './replica-writer.js';
 import type { ReplicaWriterParts } from './replica-writer.js';
@@ -10,7 +11,7 @@ test('a compressed append waits until no restarted key lookup is left', () => {
     lookup: { partition: () => ({ topic: 't', leaderEpoch: 0, log: { kind: 'online' } }) },
     configs: { logConfig: () => ({}) },
     metrics: { produceEntry: () => undefined },
-    mayWait: true,
+    timers: new VirtualTime(),
   } as unknown as ReplicaWriterParts);
   const builder = new BatchBuilder({ compression: 'gzip', maxBytes: 1 << 20, maxBatchBytes: 1 << 20 });
   builder.tryAppend({ key: null, value: Buffer.alloc(1_000), headers: [], timestamp: 1 });

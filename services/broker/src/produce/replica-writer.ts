@@ -17,6 +17,7 @@ import { SCHEMAS_TOPIC } from '@barnabas/metadata';
 import type { TopicConfig } from '@barnabas/metadata';
 import { BarnabasError, BatchBudget, BatchBuilder, v1 } from '@barnabas/protocol';
 import type { CompressionType } from '@barnabas/protocol';
+import type { Slicing } from '@barnabas/protocol/large-batches';
 import { replicaErrors } from '../core/index.js';
 import type { Acks, ProduceInput } from '../core/index.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
@@ -33,9 +34,8 @@ export interface ReplicaWriterParts {
   readonly driver: Pick<ReplicaDriver, 'produce' | 'openedLog'>;
   readonly lookup: Pick<LeaderLookup, 'partition'>;
   readonly configs: Pick<TopicConfigs, 'topicConfig' | 'logConfig'>;
-  /** Whether a slicer runs the steps of an append, so that they can wait for a worker thread. */
-  readonly mayWait?: boolean;
-  readonly memory?: MemoryBudget | undefined;
+  readonly timers: Slicing;
+  readonly memory: MemoryBudget;
   readonly clock: Clock;
   readonly metrics: BrokerMetrics;
   readonly tenants?: Pick<TenantMeter, 'check' | 'hasFull'> | undefined;
@@ -83,7 +83,7 @@ export class ReplicaWriter implements WritePort, Writer {
     terms: WriteTerms,
     receipt: Receipt,
   ): Steps {
-    const { configs, clock, schemas } = this.parts;
+    const { configs, clock, timers, schemas } = this.parts;
     const leader = this.#leader(entry);
     const batches = Buffer.isBuffer(data)
       ? data
@@ -92,16 +92,19 @@ export class ReplicaWriter implements WritePort, Writer {
     const { budget = new BatchBudget() } = terms;
     const bytesBefore = budget.decompressedBytes;
     const options = { memory: this.parts.memory, beforeStart: terms.checkNotOverdue };
-    const decompress = this.parts.mayWait === true ? decompressInWorker(options) : undefined;
+    const decompress = decompressInWorker(timers, options);
     // Without schemas, the log reports an error in the records, after those in the batch's size and CRC.
     const error =
       ids === undefined
         ? yield* budget.checkInSteps(batches, undefined, decompress)
         : void (yield* ids.collect(batches, budget, decompress));
     if (error?.errorName === 'RECORD_LIST_TOO_LARGE') throw error;
-    if (error === undefined && this.parts.mayWait === true) {
+    if (error === undefined) {
       const bytes = batches.length + budget.decompressedBytes - bytesBefore;
-      const recompression = recompressAhead(batches, bytes, configs.logConfig(entry.topic), options, { budget, clock });
+      const recompression = recompressAhead(timers.workers, batches, bytes, configs.logConfig(entry.topic), options, {
+        budget,
+        clock,
+      });
       if (recompression !== undefined) yield* waitFor(recompression);
       const restarted = (): Promise<void> | undefined => this.parts.driver.openedLog(leader)?.restartedKeyLookups();
       for (let lookups = restarted(); lookups !== undefined; lookups = restarted()) yield lookups;
@@ -110,7 +113,7 @@ export class ReplicaWriter implements WritePort, Writer {
     // The leadership may have changed in the meantime.
     const current = this.#leader(entry);
     // The entries that wait for a log to open are all appended in one turn, so the next entry waits for a large one.
-    const isPaced = current.log.kind === 'opening' && batches.length > MAX_UNPACED_BYTES && this.parts.mayWait === true;
+    const isPaced = current.log.kind === 'opening' && batches.length > MAX_UNPACED_BYTES;
     const appended = isPaced ? deferred<void>() : undefined;
     const token = appended === undefined ? receipt : notifying(receipt, () => appended.resolve());
     this.#append(current, batches, terms.isHandedOver || batches !== data, terms, token, ids);

@@ -1,6 +1,6 @@
 /** Replica lag across an offset skip, as a follower and as its leader report it. */
 import { setImmediate as turn } from 'node:timers/promises';
-import type { Timers } from '@barnabas/common';
+import { serverTimers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { localReplicas } from '../handlers/describe-replicas.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
@@ -32,12 +32,12 @@ test('a leader counts the records that a follower lacks, but does not wait for a
   const countRecords = jest.fn().mockResolvedValueOnce(7).mockResolvedValueOnce(0);
   const driver = { find: () => replica, openedLog: () => ({ countRecords }), writeError: () => undefined };
   const timeouts: (() => void)[] = [];
-  const timers: Timers = {
+  const timers = serverTimers({
     after: (_, run) => {
       timeouts.push(run);
       return { cancel: () => undefined };
     },
-  };
+  });
   const clock = { monotonic: () => 0 };
   const local = localReplicas({ brokerId: 1, clock, timers, driver: () => driver as unknown as ReplicaDriver });
   const lag = async () => (await local.describe([{ topic: 'orders', partitions: [0] }]))[0]?.replicas[1]?.lag;

@@ -1,6 +1,7 @@
 /** Assembles the broker's share group coordinator and its dead letter producer. */
 import { Producer } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import type { BrokerConfig } from '../config.js';
 import type { InternalTopicOptions } from '../coordinator/internal-topic.js';
 import type { SendDeadLetter } from './dead-letters.js';
@@ -60,7 +61,7 @@ const COMPRESS_ABOVE_BYTES = 512 * 1024;
 class DeadLetterProducer {
   readonly #producers = new Map<'none' | 'gzip', Producer>();
 
-  constructor(private readonly router: ClusterRouter) {}
+  constructor(private readonly router: ClusterRouter<ServerEnvironment>) {}
 
   readonly send: SendDeadLetter = async (topic, { key = null, value = null, headers }, more, partition) => {
     const compressionType = (value?.length ?? 0) > COMPRESS_ABOVE_BYTES ? 'gzip' : 'none';

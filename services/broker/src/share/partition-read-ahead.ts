@@ -7,7 +7,8 @@ import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
 import { runSliced } from '@barnabas/common';
 import type { ReadAheadMemory, Steps } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
-import type { BarnabasError, ConsumedChunk } from '@barnabas/protocol';
+import type { BarnabasError, ConsumedChunk, Decompress } from '@barnabas/protocol';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import type { SharePartition } from './core/index.js';
 import { PartitionFetch, WINDOW_BYTES } from './partition-fetch.js';
 import type { GroupFetch } from './partition-fetch.js';
@@ -15,7 +16,7 @@ import { RecordCache } from './record-cache.js';
 import { decodeBatches, isAddressedTo, mayDecodeSlowly, toReadRecord } from './record-conversion.js';
 
 export interface ReadingPorts {
-  readonly router: ClusterRouter;
+  readonly router: ClusterRouter<ServerEnvironment>;
   readonly groupFetch: GroupFetch;
   readonly memory: ReadAheadMemory;
   /** Also read records of open and aborted transactions. */
@@ -38,7 +39,7 @@ export class PartitionReadAhead {
   /** The rest of the first fetched message, if it has been decoded in part. */
   #chunks: Iterator<ConsumedChunk, void> | undefined;
   #isSliced = false;
-  readonly #decompress = decompressUnlessClosed(() => this.#isClosed);
+  readonly #decompress: Decompress;
   /** The next chunk, if it had to wait for a later turn of the event loop. */
   #postponed: 'decoding' | PromiseSettledResult<NextChunk> | undefined;
   /** The offset at which the first fetched message begins. */
@@ -55,6 +56,7 @@ export class PartitionReadAhead {
   ) {
     const { readsUncommitted, memory } = ports;
     this.readsUncommitted = readsUncommitted;
+    this.#decompress = decompressUnlessClosed(ports.router.environment.timers, () => this.#isClosed);
     this.#cache = new RecordCache(memory);
     memory.touch(this);
     partition.begin();
@@ -92,7 +94,7 @@ export class PartitionReadAhead {
       this.#chunks ??= decodeBatches(
         { topic, partition: sharePartition.partition, from: readOffset },
         data.batches,
-        this.ports.router.environment.timers.slicer && this.#decompress,
+        this.#decompress,
       );
       const chunk = this.#isSliced ? this.#nextInTurn(this.#chunks) : this.#chunks.next();
       if (chunk === undefined) break;

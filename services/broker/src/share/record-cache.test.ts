@@ -1,4 +1,4 @@
-import { ReadAheadMemory } from '@barnabas/common';
+import { MemoryBudget, ReadAheadMemory, VirtualTime } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { RecordCache } from './record-cache.js';
 
@@ -7,7 +7,7 @@ const inBatch = (offset: number, batch: Buffer): v1.ConsumedRecord =>
   v1.ConsumedRecord.create({ offset, value: batch.subarray(0, 10) });
 
 test('the caches of a broker are limited by the buffers that their records keep alive, and release them all', () => {
-  const memory = new ReadAheadMemory();
+  const memory = new ReadAheadMemory(MemoryBudget.unlimited(new VirtualTime()));
   const caches = Array.from({ length: 20 }, () => new RecordCache(memory));
   for (const cache of caches)
     for (let offset = 0; offset < 20; offset++) cache.add(inBatch(offset, Buffer.allocUnsafeSlow(MiB)));
@@ -20,7 +20,7 @@ test('the caches of a broker are limited by the buffers that their records keep 
 });
 
 test('a copied record does not keep its batch alive', () => {
-  const memory = new ReadAheadMemory();
+  const memory = new ReadAheadMemory(MemoryBudget.unlimited(new VirtualTime()));
   const cache = new RecordCache(memory);
   const record = {
     ...inBatch(0, Buffer.alloc(MiB, 'value')),

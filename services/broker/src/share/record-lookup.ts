@@ -8,6 +8,7 @@ import type { ClusterRouter, FetchedData, FetchSubscription } from '@barnabas/cl
 import { deferred, KEEP_TURN, runSliced } from '@barnabas/common';
 import type { Steps } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import { SHARE_FETCH_LIMITS } from './partition-fetch.js';
 import { copyOf } from './record-cache.js';
 import { decodeBatches, mayDecodeSlowly } from './record-conversion.js';
@@ -35,7 +36,7 @@ export class RecordLookup {
   readonly #waiting = new Set<(error: Error) => void>();
   #closedWith: Error | undefined;
 
-  constructor(private readonly router: ClusterRouter) {
+  constructor(private readonly router: ClusterRouter<ServerEnvironment>) {
     this.#session = new FetchSession(router, { ...LIMITS, windowBytes: WINDOW_BYTES });
   }
 
@@ -76,8 +77,7 @@ export class RecordLookup {
     const wanted = new Set(offsets);
     const done = deferred<void>();
     this.#waiting.add(done.reject);
-    const decompress =
-      this.router.environment.timers.slicer && decompressUnlessClosed(() => this.#closedWith !== undefined);
+    const decompress = decompressUnlessClosed(this.router.environment.timers, () => this.#closedWith !== undefined);
     function* decode({ batches, nextOffset, release }: FetchedData): Steps {
       const { topic, partition } = target;
       try {

@@ -11,7 +11,7 @@ export class RereadMemory {
 
   /** `clientId` names the purpose to an operator. */
   constructor(
-    private readonly budget: MemoryBudget | undefined,
+    private readonly budget: MemoryBudget,
     private readonly clientId: string,
   ) {}
 
@@ -21,7 +21,6 @@ export class RereadMemory {
    */
   async during(bytes: number, read: () => Promise<void>, onWait?: () => void): Promise<void> {
     const { budget, clientId } = this;
-    if (budget === undefined) return read();
     const account = (this.#account ??= budget.account({ protocol: 'local', address: '', principal: '', clientId }));
     this.#rereads += 1;
     if (!account.tryReserve('responses', bytes)) {

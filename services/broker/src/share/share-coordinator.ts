@@ -6,6 +6,7 @@ import type { ClusterRouter } from '@barnabas/client/internals';
 import { ReadAheadMemory } from '@barnabas/common';
 import type { MemoryBudget } from '@barnabas/common';
 import type { LogConfig } from '@barnabas/log';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { Coordinator } from '../coordinator/coordinator.js';
 import type { CoordinatorOptions, ShardLocation } from '../coordinator/coordinator.js';
@@ -22,10 +23,10 @@ import type { ShareRunnerOptions } from './share-runner.js';
 export interface ShareCoordinatorOptions extends CoordinatorOptions {
   readonly defaults: ShareDefaults;
   readonly commitTimeoutMs: number;
-  readonly router: ClusterRouter;
+  readonly router: ClusterRouter<ServerEnvironment>;
   readonly sendDeadLetter: SendDeadLetter;
   readonly metrics: ShareMetrics;
-  readonly memory?: MemoryBudget | undefined;
+  readonly memory: MemoryBudget;
   readonly confirmLeadership: ConfirmLeadership;
   /** Returns a topic's retention settings, as known to this broker. */
   readonly logConfig: (topic: string) => Pick<LogConfig, 'cleanupPolicy' | 'retentionMs' | 'retentionBytes'>;

@@ -16,6 +16,7 @@ import type { Clock, Logger, ReadAheadMemory, Timer, Timers } from '@barnabas/co
 import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError, SHARE_GROUP_STATE_TOPIC, toBarnabasError, v1 } from '@barnabas/protocol';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
 import type { Runner } from '../coordinator/coordinator.js';
@@ -57,7 +58,7 @@ export interface ShareRunnerOptions {
   readonly shard: ShareShard;
   readonly log: CoordinatorLog;
   readonly commitTimeoutMs: number;
-  readonly router: ClusterRouter;
+  readonly router: ClusterRouter<ServerEnvironment>;
   readonly readAheadMemory: ReadAheadMemory;
   readonly rereadMemory: Readonly<Record<'deliveries' | 'deadLetters', RereadMemory>>;
   readonly sendDeadLetter: SendDeadLetter;

@@ -67,7 +67,7 @@ export class ShareSession implements ShareConsumer {
         this.#isFull = false;
         if (this.#running !== undefined) this.#running.runner.unblocked(this.#running.member);
       },
-      onClose: () => this.#leave(context.memory?.isAborted !== true),
+      onClose: () => this.#leave(!context.memory.isAborted),
     });
   }
 

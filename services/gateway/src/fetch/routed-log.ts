@@ -4,7 +4,7 @@
  * Offset lookups go to all partition leaders in parallel and are retried after transient failures. See
  * handlers/leader-requests.ts for their errors.
  */
-import type { Clock, InvariantError, Timers } from '@barnabas/common';
+import type { Clock, InvariantError, ServerTimers } from '@barnabas/common';
 import { SharedMessages } from '@barnabas/api/log';
 import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
@@ -28,7 +28,7 @@ export class RoutedLog implements LogReads {
   readonly limits: ReadLimits;
   readonly onFault: (fault: InvariantError) => void;
   readonly clock: Clock;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly sharedMessages: SharedMessages;
   readonly #parts: RoutedLogParts;
   readonly #open = new Set<RoutedReads>();
@@ -51,7 +51,7 @@ export class RoutedLog implements LogReads {
     return bytes;
   }
 
-  open(sink: ReadSink, caller?: Caller, memory?: StreamMemory): PartitionReads {
+  open(sink: ReadSink, caller: Caller | undefined, memory: StreamMemory): PartitionReads {
     const reads: RoutedReads = new RoutedReads(this.#parts, sink, caller, () => this.#open.delete(reads), memory);
     this.#open.add(reads);
     return reads;

@@ -21,14 +21,14 @@ import type { ClusterRouter, FetchedData, FetchLimits } from '@barnabas/client/i
 import { endedMessage } from '@barnabas/api/log';
 import type { PartitionRead, PartitionReads, ReadSink } from '@barnabas/api/log';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
-import type { Caller, StreamMemory } from '@barnabas/rpc';
+import type { Caller, ServerEnvironment, StreamMemory } from '@barnabas/rpc';
 import { StreamFetches } from '@barnabas/api/routing';
 import type { FanOut, FollowedView, ReadBuffers, SharedWork, StreamFetch } from '@barnabas/api/routing';
 import { checkNotBehind, checkPartition, checkTopicId } from '../cluster/partition-checks.js';
 import type { GatewayMetrics } from '../metrics.js';
 
 export interface RoutedReadParts {
-  readonly router: ClusterRouter;
+  readonly router: ClusterRouter<ServerEnvironment>;
   readonly view: FollowedView;
   readonly metrics: GatewayMetrics;
   readonly buffers: ReadBuffers;
@@ -72,7 +72,7 @@ export class RoutedReads implements PartitionReads {
     sink: ReadSink,
     caller: Caller | undefined,
     onClose: () => void,
-    memory?: StreamMemory,
+    memory: StreamMemory,
   ) {
     this.#parts = parts;
     this.#sink = sink;

@@ -12,6 +12,7 @@ import { isBehindOthers, lastRefusalOf, ProducerIds, ProducerPartition } from '@
 import type { ClusterRouter, LingerQueue, ProduceDispatcher, TopicMetadata } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
 import type { CompressionType, Record as BatchRecord } from '@barnabas/protocol';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import type { BatchBuffers } from './batch-buffers.js';
 import { RecordBatch } from './record-batch.js';
 import type { RecordBatchParts } from './record-batch.js';
@@ -28,7 +29,7 @@ export interface BatchSettings {
 }
 
 export interface CallerQueuesParts {
-  readonly router: ClusterRouter;
+  readonly router: ClusterRouter<ServerEnvironment>;
   readonly dispatcher: ProduceDispatcher;
   readonly isIdempotent: boolean;
   readonly buffers: BatchBuffers;

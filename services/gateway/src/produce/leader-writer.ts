@@ -15,14 +15,14 @@ import type { Clock, Steps } from '@barnabas/common';
 import { endOfStep, placeOf, toBatchRecord, visitInSteps } from '@barnabas/api/log';
 import type { Receipt, WriteCondition, WritePort, Writer, WriteTerms } from '@barnabas/api/log';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
-import type { Caller } from '@barnabas/rpc';
+import type { Caller, ServerEnvironment } from '@barnabas/rpc';
 import type { FollowedView } from '@barnabas/api/routing';
 import { checkNotBehind, checkPartition } from '../cluster/partition-checks.js';
 import type { RecordQueues } from './record-queues.js';
 import { SequenceGaps } from './sequence-gaps.js';
 
 export interface LeaderWriterParts {
-  readonly router: ClusterRouter;
+  readonly router: ClusterRouter<ServerEnvironment>;
   readonly view: FollowedView;
   readonly forwarder: BatchForwarder;
   readonly records: RecordQueues;
@@ -193,7 +193,7 @@ class LeaderWriter implements Writer {
     const turn = (before ?? Promise.resolve())
       .then(async () => {
         // Thousands of entries may have waited for the topic.
-        if (before !== undefined) await this.#parts.router.environment.timers.slicer?.pause();
+        if (before !== undefined) await this.#parts.router.environment.timers.slicer.pause();
         const timeoutMs = Math.max(1, terms.deadlineMs - clock.monotonic());
         run(await view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation: true }));
       })

@@ -15,7 +15,7 @@ import { endOfStep, toBatchRecord } from '@barnabas/api/log';
 import type { Receipt, WriteTerms } from '@barnabas/api/log';
 import { toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
-import type { Caller } from '@barnabas/rpc';
+import type { Caller, ServerEnvironment } from '@barnabas/rpc';
 import { BatchBuffers } from './batch-buffers.js';
 import { CallerQueues, makeDue, MAX_HOLD_MS } from './caller-queues.js';
 import type { BatchSettings } from './caller-queues.js';
@@ -25,7 +25,7 @@ import { recordRules } from './record-rules.js';
 import { StickyTopics } from './sticky-topics.js';
 
 export interface RecordQueuesParts {
-  readonly router: ClusterRouter;
+  readonly router: ClusterRouter<ServerEnvironment>;
   readonly forwarder: BatchForwarder;
   /** Returns the topic-level configuration overrides. */
   readonly configOf: (topic: string) => ReadonlyMap<string, string>;

@@ -5,7 +5,7 @@ import type { Assignments, ConfigLayer } from '@barnabas/common/config';
 import type { LogLevel } from '@barnabas/common/node';
 import { usableProcessors } from '@barnabas/common/system';
 import { gatewayConfig } from '@barnabas/gateway';
-import type { Environment } from '@barnabas/rpc';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import type { NodeConfig } from '../node-config.js';
 import { startBrokerProcess } from './broker-process.js';
 import { MachineBrokers } from './brokers.js';
@@ -19,7 +19,7 @@ export interface MachineOptions {
   readonly layers: readonly ConfigLayer[];
   readonly dataDir: string;
   readonly logLevel: LogLevel;
-  readonly environment: Environment;
+  readonly environment: ServerEnvironment;
 }
 
 function brokerCountOf({ broker, node }: NodeConfig): number {
@@ -54,7 +54,7 @@ export function brokersOfMachine(options: MachineOptions): MachineBrokers | unde
   const shared = {
     'cluster.id': config.clusterId,
     'barnabas.brokers.per.machine': '1',
-    'barnabas.memory.budget.bytes': environment.memory?.limitBytes,
+    'barnabas.memory.budget.bytes': environment.memory.limitBytes,
     // The brokers have no other way to learn about a controller in this process.
     ...(voters !== null && { 'controller.quorum.voters': voters }),
   };

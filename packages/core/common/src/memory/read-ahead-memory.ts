@@ -13,7 +13,7 @@ export class ReadAheadMemory {
   readonly #memory: ShrinkableMemory;
   #uses = 0;
 
-  constructor(budget?: MemoryBudget) {
+  constructor(budget: MemoryBudget) {
     this.#memory = new ShrinkableMemory(budget, 'read-ahead', (bytes) => this.#shrink(bytes));
   }
 

@@ -10,19 +10,18 @@ const FLOOR_FRACTION = 1 / 64;
 
 export class ShrinkableMemory {
   readonly #floorBytes: number;
-  readonly #floor: MemoryHolder | undefined;
-  readonly #excess: MemoryHolder | undefined;
+  readonly #floor: MemoryHolder;
+  readonly #excess: MemoryHolder;
   #bytes = 0;
 
-  /** Without a budget, it only counts. */
   constructor(
-    private readonly budget: MemoryBudget | undefined,
+    private readonly budget: MemoryBudget,
     use: MemoryUse,
     shrink: Shrinker,
   ) {
-    this.#floorBytes = Math.floor((budget?.limitBytes ?? Infinity) * FLOOR_FRACTION);
-    this.#floor = budget?.holder(use);
-    this.#excess = budget?.holder(use, shrink);
+    this.#floorBytes = Math.floor(budget.limitBytes * FLOOR_FRACTION);
+    this.#floor = budget.holder(use);
+    this.#excess = budget.holder(use, shrink);
   }
 
   get bytes(): number {
@@ -31,7 +30,7 @@ export class ShrinkableMemory {
 
   /** The size up to which it can grow now without being asked to shrink. */
   get capacityBytes(): number {
-    return Math.max(this.#floorBytes, this.#bytes + (this.budget?.spareBytes ?? 0));
+    return Math.max(this.#floorBytes, this.#bytes + this.budget.spareBytes);
   }
 
   /** A negative value releases memory. */
@@ -46,11 +45,11 @@ export class ShrinkableMemory {
   }
 
   close(): void {
-    this.#floor?.close();
-    this.#excess?.close();
+    this.#floor.close();
+    this.#excess.close();
   }
 }
 
-function resize(holder: MemoryHolder | undefined, bytes: number): void {
-  if (holder !== undefined && holder.bytes !== bytes) holder.charge(bytes - holder.bytes);
+function resize(holder: MemoryHolder, bytes: number): void {
+  if (holder.bytes !== bytes) holder.charge(bytes - holder.bytes);
 }

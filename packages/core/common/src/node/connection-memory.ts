@@ -24,7 +24,7 @@ const MAX_IDLE_BYTES = 1024 * KiB;
 /** Long enough for stalled connections to be closed, and shorter than the timeouts of clients and of the HTTP server. */
 const WAIT_MS = 8_000;
 
-const UNLIMITED = new MemoryBudget(Number.POSITIVE_INFINITY, systemTimers);
+const UNLIMITED = MemoryBudget.unlimited(systemTimers);
 const bySocket = new WeakMap<object, ConnectionMemory>();
 
 export interface ConnectionMemoryOptions {

@@ -6,11 +6,8 @@
  * accumulate (SLI3).
  */
 import path from 'node:path';
-import { runSliced } from '@barnabas/common';
-import type { Steps } from '@barnabas/common';
-import { systemTimers } from '@barnabas/common/node';
+import type { ServerTimers, Steps, TaskOptions, TimeSlicer } from '@barnabas/common';
 import { TaskThread } from '@barnabas/common/task-thread';
-import type { TaskOptions } from '@barnabas/common/task-thread';
 import {
   BarnabasError,
   decompress,
@@ -26,7 +23,10 @@ import * as tasks from './large-batch-tasks.js';
 const TASK_BYTES = 2 * DEFAULT_MAX_DECOMPRESSED_BYTES;
 
 const thread = new TaskThread<typeof tasks>(path.join(__dirname, '../../dist/large-batches/large-batch-tasks.js'));
-let previous: Promise<void> | undefined;
+/** By event loop: resolves when its latest decompression has been used. */
+const previous = new WeakMap<TimeSlicer, Promise<void>>();
+
+export type Slicing = Pick<ServerTimers, 'slicer' | 'workers'>;
 
 function tryShort(type: CompressionType, data: Uint8Array, maxBytes: number): Buffer | undefined {
   if (maxBytes <= SHORT_DECOMPRESSED_BYTES) return decompress(type, data, maxBytes);
@@ -46,20 +46,23 @@ export const decompressIfShort: Decompress = (type, data, maxBytes) => {
 };
 
 /** Decompresses small batches at once, and postpones large ones. The reader gets a BarnabasError of `beforeStart`. */
-export function decompressInWorker(options: Omit<TaskOptions, 'bytes'> = {}): Decompress {
+export function decompressInWorker(timers: Slicing, options: Omit<TaskOptions, 'bytes'> = {}): Decompress {
   return (type, data, maxBytes) => {
     const content = tryShort(type, data, maxBytes);
     if (content !== undefined) return content;
     // A view would be sent with the whole message that it is part of, which its reader may also release.
-    const ready = decompressAfter(previous, { type, data: new Uint8Array(data), maxBytes }, options);
-    previous = ready.then(waitForSlicedJobs);
+    const ready = decompressInTurn(timers, { type, data: new Uint8Array(data), maxBytes }, options);
+    previous.set(
+      timers.slicer,
+      ready.then(() => waitForSlicedJobs(timers.slicer)),
+    );
     throw new DecompressionPostponed(ready);
   };
 }
 
 /** Like `decompressInWorker`, but skips the work of a reader that has closed. */
-export function decompressUnlessClosed(isClosed: () => boolean): Decompress {
-  return decompressInWorker({
+export function decompressUnlessClosed(timers: Slicing, isClosed: () => boolean): Decompress {
+  return decompressInWorker(timers, {
     beforeStart: () => {
       if (isClosed())
         throw new BarnabasError('NETWORK_EXCEPTION', 'The reader closed before its batch was decompressed');
@@ -67,14 +70,14 @@ export function decompressUnlessClosed(isClosed: () => boolean): Decompress {
   });
 }
 
-async function decompressAfter(
-  earlier: Promise<void> | undefined,
+async function decompressInTurn(
+  { slicer, workers }: Slicing,
   input: tasks.Decompression,
   options: TaskOptions,
 ): Promise<Decompress> {
-  await earlier;
+  await previous.get(slicer);
   try {
-    const outcome = await thread.run('decompressBatch', input, { ...options, bytes: TASK_BYTES });
+    const outcome = await thread.runOn(workers, tasks, 'decompressBatch', input, { ...options, bytes: TASK_BYTES });
     if ('error' in outcome) throw errorFromProto(outcome.error);
     return () => Buffer.from(outcome.buffer, outcome.byteOffset, outcome.length);
   } catch (error) {
@@ -85,9 +88,9 @@ async function decompressAfter(
   }
 }
 
-async function waitForSlicedJobs(): Promise<void> {
-  await systemTimers.slicer?.nextTurn();
-  await runSliced(systemTimers, oneStep());
+async function waitForSlicedJobs(slicer: TimeSlicer): Promise<void> {
+  await slicer.nextTurn();
+  await slicer.run(oneStep());
 }
 
 function* oneStep(): Steps {
@@ -95,15 +98,20 @@ function* oneStep(): Steps {
 }
 
 export async function filterInWorker(
+  { workers }: Slicing,
   batch: Buffer,
   filter: v1.RecordFilter,
 ): Promise<ReturnType<typeof tasks.filterBatch>> {
   const input = { batch: new Uint8Array(batch), filter };
-  const result = await thread.run('filterBatch', input, { bytes: TASK_BYTES }).catch(() => tasks.filterBatch(input));
+  const result = await thread
+    .runOn(workers, tasks, 'filterBatch', input, { bytes: TASK_BYTES })
+    .catch(() => tasks.filterBatch(input));
   return { ...result, batches: Buffer.from(result.batches) };
 }
 
-export function compressInWorker(type: CompressionType, data: Uint8Array): Promise<Uint8Array> {
+export function compressInWorker({ workers }: Slicing, type: CompressionType, data: Uint8Array): Promise<Uint8Array> {
   const input = { type, data };
-  return thread.run('compressRecords', input, { bytes: 3 * data.length }).catch(() => tasks.compressRecords(input));
+  return thread
+    .runOn(workers, tasks, 'compressRecords', input, { bytes: 3 * data.length })
+    .catch(() => tasks.compressRecords(input));
 }

@@ -38,7 +38,7 @@ function batchesOf(compression: CompressionType): Buffer {
   return Buffer.concat(batches);
 }
 
-async function offsetsIn(batches: Buffer, decompress = decompressInWorker()): Promise<number[]> {
+async function offsetsIn(batches: Buffer, decompress = decompressInWorker(systemTimers)): Promise<number[]> {
   const offsets: number[] = [];
   const wanted = { topic: 't', partition: 0, from: 0, until: Infinity };
   for (const { records, ready } of consumedRecords(wanted, batches, { checkCrcs: true, decompress })) {
@@ -62,7 +62,7 @@ test('a batch is read even if the thread fails, but not for a closed reader', as
   await expect(
     offsetsIn(
       batchesOf('gzip'),
-      decompressUnlessClosed(() => true),
+      decompressUnlessClosed(systemTimers, () => true),
     ),
   ).rejects.toThrow('closed');
 });
@@ -72,7 +72,7 @@ test('the position of an encoder does not pass a postponed batch', async () => {
     batches: batchesOf('gzip'),
     from: 0,
     nextOffset: 6,
-    decompress: decompressInWorker(),
+    decompress: decompressInWorker(systemTimers),
   });
   const positions: number[] = [];
   for (; !encoder.isDone; await encoder.ready)
@@ -86,7 +86,7 @@ test('a postponed batch counts once against the limits of a produce request', as
   const [batches, plain, postponed] = [batchesOf('gzip'), new BatchBudget(), new BatchBudget()];
   await runSliced({}, plain.checkInSteps(batches));
   expect(
-    await runSliced(systemTimers, postponed.checkInSteps(batches, undefined, decompressInWorker())),
+    await runSliced(systemTimers, postponed.checkInSteps(batches, undefined, decompressInWorker(systemTimers))),
   ).toBeUndefined();
   expect([postponed.decompressedBytes, (await taskResults()).length]).toEqual([plain.decompressedBytes, 1]);
 });
@@ -94,7 +94,10 @@ test('a postponed batch counts once against the limits of a produce request', as
 test.each(['v', 'other'])('a filter for the header value %s has the same result in the thread', async (value) => {
   const batches = batchesOf('gzip');
   const filter = v1.RecordFilter.create({ key: Buffer.from('k'), headers: [{ key: 'h', value: Buffer.from(value) }] });
-  const filtered = await runSliced(systemTimers, filterBatchesInSteps(batches, filter, true, filterInWorker));
+  const filtered = await runSliced(
+    systemTimers,
+    filterBatchesInSteps(batches, filter, true, (batch) => filterInWorker(systemTimers, batch, filter)),
+  );
   expect(filtered).toEqual(filterBatches(batches, filter, true));
   expect((await taskResults()).length).toBe(1);
 });

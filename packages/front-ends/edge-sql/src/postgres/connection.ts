@@ -5,7 +5,7 @@
  * Invariant: a TLS listener serves no plaintext client, unless barnabas.ssl.mode allows it.
  */
 import type { Socket } from 'node:net';
-import type { Clock, Logger, MemoryBudget, Timers } from '@barnabas/common';
+import type { Clock, Logger, MemoryBudget, ServerTimers } from '@barnabas/common';
 import type { ConnectionMemory } from '@barnabas/common/connection-memory';
 import type { PortAccess } from '@barnabas/edge/local-server';
 import { ANONYMOUS_PRINCIPAL } from '@barnabas/rpc';
@@ -24,11 +24,11 @@ import { Settings } from './settings.js';
 export interface ConnectionOptions {
   readonly socket: Socket;
   readonly memory: ConnectionMemory;
-  readonly budget: MemoryBudget | undefined;
+  readonly budget: MemoryBudget;
   readonly peer: PeerFacts;
   readonly isSecure: boolean;
   readonly access: PortAccess;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Upgrades to TLS and continues as a new connection. */
@@ -180,7 +180,7 @@ export class Connection {
     while (await this.#handleNext(session)) {
       await this.#output.drained();
       // Pipelined messages are handled without any I/O between them.
-      await this.parts.timers.slicer?.pause();
+      await this.parts.timers.slicer.pause();
     }
   }
 

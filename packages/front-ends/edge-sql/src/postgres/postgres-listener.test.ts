@@ -1,6 +1,7 @@
 /** Tests the PostgreSQL listener against a stub SQL engine. */
 import { silentLogger, VirtualTime } from '@barnabas/common';
 import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
+import { serverEnvironment } from '@barnabas/rpc';
 import type { Answer, ExecuteOptions } from '@barnabas/sql';
 import { until } from '../../../../../test/support/until.js';
 import type { SqlSession } from '../sql-service.js';
@@ -72,7 +73,7 @@ beforeAll(async () => {
   listener = new PostgresListener({
     listener: { host: '127.0.0.1', port: 0 },
     access: { mechanisms: [], principalOf: () => 'User:CN=ann', isOpen: true },
-    environment: { ...environment, clock: systemClock, timers: systemTimers },
+    environment: serverEnvironment({ ...environment, clock: systemClock, timers: systemTimers }),
     sql: { open: () => Promise.resolve(session) },
   });
   port = await listener.start();
@@ -264,7 +265,7 @@ test('closes a PostgreSQL connection when its authentication expires or is revok
   const strict = new PostgresListener({
     listener: { host: '127.0.0.1', port: 0 },
     access: { mechanisms: [{ name: 'SCRAM-SHA-256', begin }], principalOf: reject, isOpen: false, maxReauthMs: 60_000 },
-    environment: { ...environment, clock: time, timers: time },
+    environment: serverEnvironment({ ...environment, clock: time, timers: time }),
     sql: { open: () => Promise.reject(new Error('no topic is read here')) },
   });
   const at = await strict.start();

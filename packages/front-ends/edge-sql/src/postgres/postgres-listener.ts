@@ -11,7 +11,7 @@ import type { Address } from '@barnabas/common/config';
 import { ConnectionMemory } from '@barnabas/common/connection-memory';
 import type { PortAccess } from '@barnabas/edge/local-server';
 import { ConnectionServer } from '@barnabas/rpc';
-import type { Environment, PeerFacts } from '@barnabas/rpc';
+import type { PeerFacts, ServerEnvironment } from '@barnabas/rpc';
 import type { SqlSite } from '../sql-service.js';
 import { Connection } from './connection.js';
 import { PostgresError, SQLSTATE } from './errors.js';
@@ -19,7 +19,7 @@ import { PostgresError, SQLSTATE } from './errors.js';
 export interface PostgresListenerOptions {
   readonly listener: Address;
   readonly access: PortAccess;
-  readonly environment: Environment;
+  readonly environment: ServerEnvironment;
   readonly sql: Pick<SqlSite, 'open'>;
 }
 

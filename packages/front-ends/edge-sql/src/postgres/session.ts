@@ -6,7 +6,7 @@
  *   Sync                                    ends a group of messages; after an error, messages are skipped until Sync
  */
 import { runSliced } from '@barnabas/common';
-import type { Clock, Timers } from '@barnabas/common';
+import type { Clock, ServerTimers } from '@barnabas/common';
 import type { ConnectionMemory } from '@barnabas/common/connection-memory';
 import { constantQuery } from '@barnabas/sql';
 import type { CallerMemory, ConnectionInfo, ConstantQuery } from '@barnabas/sql';
@@ -36,7 +36,7 @@ export interface SessionOptions {
   readonly memory: Pick<ConnectionMemory, 'keep'>;
   readonly queryMemory: CallerMemory | undefined;
   readonly settings: Settings;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly clock: Clock;
   /** The database name that the client gave. There is only one database. */
   readonly database: string;
@@ -225,7 +225,7 @@ export class Session {
     for (const statement of statements) {
       try {
         await this.#whileRunning(async (signal) => {
-          const pause = statement === statements[0] ? undefined : timers.slicer?.pause();
+          const pause = statement === statements[0] ? undefined : timers.slicer.pause();
           if (pause !== undefined) await this.#orCancelled(pause);
           const run = await this.#begin(statement.text, [], signal);
           try {

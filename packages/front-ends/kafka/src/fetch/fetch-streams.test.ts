@@ -142,6 +142,7 @@ function connect() {
   const time = new VirtualTime();
   const open = { count: OTHER_READERS, sessions: 0 };
   const fetching = new Fetching({
+    memory: { keep: () => true },
     channel: { client: () => ({ fetch: () => server.open() }) } as unknown as Channel,
     cluster: new ClusterView(
       { host: 'here', port: 1 },

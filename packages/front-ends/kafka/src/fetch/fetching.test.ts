@@ -43,6 +43,7 @@ function fetch(
   };
   const budget = new MemoryBudget(32_000, time);
   const fetching = new Fetching({
+    memory: { keep: () => true },
     readAhead: new ReadAheadMemory(budget),
     channel: { client: () => ({ fetch: openStream }) } as unknown as Channel,
     cluster: new ClusterView(

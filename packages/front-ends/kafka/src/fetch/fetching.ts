@@ -35,7 +35,7 @@ export interface FetchingPorts {
   readonly timers: Timers;
   readonly clock: Clock;
   readonly open: OpenReaders;
-  readonly memory?: Pick<ConnectionMemory, 'keep'>;
+  readonly memory: Pick<ConnectionMemory, 'keep'>;
   readonly readAhead?: ReadAheadMemory;
 }
 
@@ -198,7 +198,7 @@ export class Fetching {
 
   #chargeSlots(): void {
     const added = this.#slots.size - this.#chargedSlots;
-    if (added !== 0 && this.ports.memory?.keep(added * SLOT_BYTES) === false) throw memoryExhausted();
+    if (added !== 0 && !this.ports.memory.keep(added * SLOT_BYTES)) throw memoryExhausted();
     this.#chargedSlots += added;
   }
 

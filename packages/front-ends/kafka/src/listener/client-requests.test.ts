@@ -57,6 +57,7 @@ beforeEach(() => {
       () => channel.client(v1.LogServiceDefinition),
     ),
     shares: new ShareSessions({
+      memory: { setUnread() {} },
       channel,
       principal: 'User:ann',
       members: shareMembers,

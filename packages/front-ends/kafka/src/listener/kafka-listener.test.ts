@@ -6,7 +6,7 @@ import { SeededRandom, silentLogger, VirtualTime } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { PrometheusMetrics } from '@barnabas/common/node';
 import { BarnabasError, KafkaReader, KafkaWriter, v1 } from '@barnabas/protocol';
-import { plainLogin } from '@barnabas/rpc';
+import { plainLogin, serverEnvironment } from '@barnabas/rpc';
 import { LocalServer } from '@barnabas/api';
 import type { PortAccess } from '@barnabas/api';
 import { until } from '../../../../../test/support/until.js';
@@ -35,7 +35,7 @@ async function listenEarly(access: Partial<PortAccess> = {}, at = { host: '127.0
   users = new Map([['ann', undefined]]);
   const logger: Logger = { ...silentLogger, warn: (text) => void warnings.push(text) };
   const metrics = new PrometheusMetrics({ processMetrics: false });
-  const environment = { clock: time, timers: time, random: new SeededRandom(1), logger, metrics };
+  const environment = serverEnvironment({ clock: time, timers: time, random: new SeededRandom(1), logger, metrics });
   const login = plainLogin((value) => {
     const [user = ''] = Buffer.from(value, 'base64').toString().split(':');
     if (!users.has(user)) throw new BarnabasError('SASL_AUTHENTICATION_FAILED', 'no');

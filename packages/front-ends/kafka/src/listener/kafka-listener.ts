@@ -11,7 +11,7 @@ import { toBarnabasError } from '@barnabas/protocol';
 import { formatAddress, isLoopback } from '@barnabas/common/config';
 import type { Address } from '@barnabas/common/config';
 import { ConnectionServer, memoryExhausted } from '@barnabas/rpc';
-import type { Environment, PeerFacts } from '@barnabas/rpc';
+import type { PeerFacts, ServerEnvironment } from '@barnabas/rpc';
 import type { LocalServer, PortAccess } from '@barnabas/api';
 import { RequestLoop } from './request-loop.js';
 import { GroupMembers } from '../groups/group-members.js';
@@ -33,7 +33,7 @@ export interface KafkaListenerOptions {
   /** Default: Kafka's. */
   readonly sharePace?: ShareTiming;
   readonly access: PortAccess;
-  readonly environment: Environment;
+  readonly environment: ServerEnvironment;
 }
 
 /** The services with which a node handles client requests. */

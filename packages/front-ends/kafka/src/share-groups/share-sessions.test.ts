@@ -65,7 +65,15 @@ const channel = {
 let members: ShareMembers;
 const topicName = (id: string) => topics.find((topic) => topic.topicId === id)?.name;
 const sessions = (principal = 'User:ann') =>
-  new ShareSessions({ channel, principal, members, clock: new VirtualTime(), timers, topicName });
+  new ShareSessions({
+    channel,
+    principal,
+    members,
+    clock: new VirtualTime(),
+    timers,
+    topicName,
+    memory: { setUnread() {} },
+  });
 
 type Batch = readonly [first: number, last: number, ...types: number[]];
 

@@ -15,7 +15,7 @@ export interface SharePorts {
   readonly shares: ServiceClient<v1.ShareServiceDefinition>;
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly memory?: Pick<ConnectionMemory, 'setUnread'> | undefined;
+  readonly memory: Pick<ConnectionMemory, 'setUnread'>;
 }
 
 /** A record, and the monotonic time at which this consumer's lock on it expires. */
@@ -171,7 +171,7 @@ export class ShareStream {
   #remove(count: number): HeldRecord[] {
     const removed = this.#heldRecords.splice(0, count);
     for (const { record } of removed) this.#heldBytes -= sizeOf(record);
-    this.ports.memory?.setUnread(this, this.#heldBytes);
+    this.ports.memory.setUnread(this, this.#heldBytes);
     return removed;
   }
 
@@ -194,7 +194,7 @@ export class ShareStream {
           this.#heldRecords.push({ record, deliveryCount, lockedUntilMs });
           this.#heldBytes += sizeOf(record);
         }
-        this.ports.memory?.setUnread(this, this.#heldBytes);
+        this.ports.memory.setUnread(this, this.#heldBytes);
         break;
       }
       case 'acknowledged':

@@ -17,13 +17,13 @@ import type { NodeCallOptions, NodePool } from './node-pool.js';
 import type { Waits } from './wait-warnings.js';
 
 /** The dependencies of a `ClusterRouter`. */
-export interface ClusterRouterParts {
+export interface ClusterRouterParts<Env extends Environment = Environment> {
   /** The cluster metadata used for routing. */
   readonly view: ClusterView;
   /** The pool for calls that any node can serve. */
   readonly pool: NodePool;
   /** The clock, timers, randomness, logger and metrics in use. */
-  readonly environment: Environment;
+  readonly environment: Env;
   /** The connection timeouts, backoff and routing. */
   readonly options: ConnectionOptions;
 }
@@ -43,17 +43,17 @@ export function leaderName({ brokerId, leaderEpoch, isDirect }: LeaderEndpoint):
 }
 
 /** Finds and calls the node that serves a partition. */
-export class ClusterRouter {
+export class ClusterRouter<Env extends Environment = Environment> {
   /** The cluster metadata used for routing. */
   readonly view: ClusterView;
   /** Logs warnings about long waits. */
   readonly waits?: Waits | undefined;
-  readonly #parts: ClusterRouterParts;
+  readonly #parts: ClusterRouterParts<Env>;
   readonly #endpoints: BrokerEndpoints;
   #isClosed = false;
 
   /** Creates a router. Applications use `BarnabasClient.router`. */
-  constructor(parts: ClusterRouterParts) {
+  constructor(parts: ClusterRouterParts<Env>) {
     this.view = parts.view;
     this.waits = parts.pool.waits;
     this.#parts = parts;
@@ -61,7 +61,7 @@ export class ClusterRouter {
   }
 
   /** The clock, timers, randomness, logger and metrics in use. */
-  get environment(): Environment {
+  get environment(): Env {
     return this.#parts.environment;
   }
 

@@ -15,7 +15,7 @@ export class ParsedSchemas {
   readonly #entries = new Map<string, ParsedSchema>();
   readonly #memory: ShrinkableMemory;
 
-  constructor(budget?: MemoryBudget) {
+  constructor(budget: MemoryBudget) {
     this.#memory = new ShrinkableMemory(budget, 'cache', (bytes) => this.#trim(this.#memory.bytes - bytes));
   }
 

@@ -8,6 +8,7 @@ import type { ClusterRouter, StateDecision } from '@barnabas/client';
 import type { MemoryBudget } from '@barnabas/common';
 import { SCHEMAS_TOPIC } from '@barnabas/protocol/shared-topic';
 import { BarnabasError } from '@barnabas/protocol';
+import { serverEnvironment } from '@barnabas/rpc';
 import { registryError } from '../schema.js';
 import { SchemaWork } from './schema-work.js';
 import type { SchemaCall } from './schema-work.js';
@@ -17,6 +18,7 @@ export interface SchemaRegistryParts {
   readonly router: ClusterRouter;
   /** Creates the topic. Resolves once it appears in this node's metadata. */
   readonly makeTopic: () => Promise<void>;
+  /** Default: that of the router's environment. */
   readonly memory?: MemoryBudget | undefined;
 }
 
@@ -24,7 +26,8 @@ export class SchemaRegistry extends SharedState<RegistryState> {
   readonly #work: SchemaWork;
 
   constructor(parts: SchemaRegistryParts) {
-    const work = new SchemaWork(parts.router.environment.timers.slicer, parts.memory);
+    const { timers, memory } = serverEnvironment(parts.router.environment);
+    const work = new SchemaWork(timers, parts.memory ?? memory);
     super({ ...parts, topic: SCHEMAS_TOPIC, empty: () => new RegistryState(work) });
     this.#work = work;
   }

@@ -1,11 +1,13 @@
+import { MemoryBudget } from '@barnabas/common';
+import { systemTimers } from '@barnabas/common/system';
 import { TaskThread } from '@barnabas/common/task-thread';
 import { register } from './registration.js';
 import type { Registration } from './registration.js';
 import { SchemaWork } from './schema-work.js';
 import { RegistryState } from './state.js';
 
-const pause = jest.fn(async () => {});
-const work = new SchemaWork({ pause });
+const pause = jest.spyOn(systemTimers.slicer, 'pause').mockResolvedValue(undefined);
+const work = new SchemaWork(systemTimers, MemoryBudget.unlimited(systemTimers));
 const inThread = jest.spyOn(TaskThread.prototype, 'run');
 let state: RegistryState;
 beforeEach(() => {

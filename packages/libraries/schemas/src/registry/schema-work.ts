@@ -6,7 +6,7 @@
  * Invariant: a request keeps the outcomes of its tasks, so each runs once and every attempt gets further.
  */
 import path from 'node:path';
-import type { MemoryBudget, TimeSlicer } from '@barnabas/common';
+import type { MemoryBudget, ServerTimers } from '@barnabas/common';
 import { TaskThread } from '@barnabas/common/task-thread';
 import { BarnabasError, errorFromProto } from '@barnabas/protocol';
 import { TooManySteps } from '../schema.js';
@@ -49,10 +49,9 @@ export class SchemaWork {
   /** Set while a decision runs. Without it, all tasks run at once. */
   #attempt: { readonly outcomes: Outcomes; readonly call: SchemaCall | undefined; tasks: number } | undefined;
 
-  /** Without a slicer, no decision is postponed. */
   constructor(
-    private readonly slicer?: Pick<TimeSlicer, 'pause'>,
-    private readonly memory?: MemoryBudget,
+    private readonly timers: Pick<ServerTimers, 'slicer' | 'workers'>,
+    private readonly memory: MemoryBudget,
   ) {
     this.#parsed = new ParsedSchemas(memory);
   }
@@ -113,9 +112,9 @@ export class SchemaWork {
 
   #perform(task: SchemaTask, entry: Outcomes): TaskOutcome {
     const [attempt, { parse }] = [this.#attempt, this.#parsed];
-    if (attempt === undefined || this.slicer === undefined) return perform(task, parse);
+    if (attempt === undefined) return perform(task, parse);
     if (isShort(task.schema) && (task.kind !== 'problems' || isShort(task.earlier))) {
-      const pause = attempt.tasks++ < TASKS_WITHOUT_PAUSE ? undefined : this.slicer.pause();
+      const pause = attempt.tasks++ < TASKS_WITHOUT_PAUSE ? undefined : this.timers.slicer.pause();
       if (pause !== undefined) throw new Postponed(pause);
       try {
         return perform(task, parse, SHORT.steps);
@@ -129,7 +128,8 @@ export class SchemaWork {
       bytes: BYTES_PER_CHARACTER * characters,
       beforeStart: () => attempt.call?.signal.throwIfAborted(),
     };
-    throw new Postponed(this.#thread.run('perform', task, options).then((outcome) => (entry.outcome = outcome)));
+    const performed = this.#thread.runOn(this.timers.workers, { perform }, 'perform', task, options);
+    throw new Postponed(performed.then((outcome) => (entry.outcome = outcome)));
   }
 }
 

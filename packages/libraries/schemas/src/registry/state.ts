@@ -7,6 +7,8 @@
  *   ST3  contexts of a migrated registry have their own ids, which never displace those of the default context
  */
 import { createHash } from 'node:crypto';
+import { MemoryBudget } from '@barnabas/common';
+import { systemTimers } from '@barnabas/common/system';
 import type { CompatibilityLevel } from '../compatibility.js';
 import { COMPATIBILITY_LEVELS } from '../compatibility.js';
 import { registryError } from '../schema.js';
@@ -55,7 +57,7 @@ export class RegistryState {
   readonly #unidentified = new Set<StoredSchema>();
   #highestId = 0;
 
-  constructor(readonly work: SchemaWork = new SchemaWork()) {}
+  constructor(readonly work = new SchemaWork(systemTimers, MemoryBudget.unlimited(systemTimers))) {}
 
   /** Applies a record. Table calls this in log order. */
   apply(key: Buffer, value: Buffer | null): void {

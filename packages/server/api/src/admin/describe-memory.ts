@@ -14,7 +14,7 @@ import { callBroker, isForwarded } from '../forwarding.js';
 import type { LogDirsOptions } from './log-dirs.js';
 
 export interface DescribeMemoryOptions extends LogDirsOptions {
-  readonly memory?: MemoryBudget | undefined;
+  readonly memory: MemoryBudget;
 }
 
 const DEFAULT_CLIENTS = 10;
@@ -35,10 +35,10 @@ export async function describeMemory(
     brokerId: logDirs?.brokerId ?? GATEWAY_ID,
     host: hostname(),
     pid: process.pid,
-    limitBytes: memory?.limitBytes ?? 0,
-    pinnedBytes: Math.round(memory?.pinnedBytes ?? 0),
-    uses: MEMORY_USES.map((use) => ({ use, bytes: Math.round(memory?.bytesOf(use) ?? 0) })),
-    clients: memory === undefined ? [] : clientsOf(memory).slice(0, maxClients),
+    limitBytes: Number.isFinite(memory.limitBytes) ? memory.limitBytes : 0,
+    pinnedBytes: Math.round(memory.pinnedBytes),
+    uses: MEMORY_USES.map((use) => ({ use, bytes: Math.round(memory.bytesOf(use)) })),
+    clients: clientsOf(memory).slice(0, maxClients),
   });
   if (isForwarded(context)) return { processes: [own] };
   const ask = async (broker: BrokerImage): Promise<v1.ProcessMemory[]> => {

@@ -1,4 +1,5 @@
 /** DescribeReplicas on an in-process network with a gateway, two leaders, and one broker that is down. */
+import { MemoryBudget, VirtualTime } from '@barnabas/common';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { broker, ScriptedSource, TestNetwork, topic } from '@barnabas/metadata/testing';
@@ -43,6 +44,7 @@ function serve(address: string, brokerId?: number) {
             topics.flatMap((topic) => topic.partitions.map((p) => replicaResult(brokerId, topic.topic, p))),
         };
   const registration = adminForwarder({
+    memory: MemoryBudget.unlimited(new VirtualTime()),
     source,
     controller: {} as AdminController,
     connector: network.connector,
@@ -117,6 +119,7 @@ test('does not forward DescribeReplicas a second time after a leader change', as
 test('DescribeReplicas reports an error for a partition that is missing from the leader’s response', async () => {
   serve('broker-1:7701', 1);
   const silent = adminForwarder({
+    memory: MemoryBudget.unlimited(new VirtualTime()),
     source,
     controller: {} as AdminController,
     connector: network.connector,

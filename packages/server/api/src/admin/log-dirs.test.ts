@@ -1,4 +1,5 @@
 /** Log directories on an in-process network with a gateway, two brokers, and one broker that is down. */
+import { MemoryBudget, VirtualTime } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { broker, ScriptedSource, TestNetwork, topic } from '@barnabas/metadata/testing';
 import type { AdminController } from '@barnabas/metadata/follower';
@@ -37,7 +38,13 @@ function serve(address: string, brokerId?: number) {
   const controller = {} as AdminController;
   network.serve(
     address,
-    adminForwarder({ source, controller, connector: network.connector, ...(logDirs && { logDirs }) }),
+    adminForwarder({
+      memory: MemoryBudget.unlimited(new VirtualTime()),
+      source,
+      controller,
+      connector: network.connector,
+      ...(logDirs && { logDirs }),
+    }),
   );
   return network.connector.channel(address).client(v1.AdminServiceDefinition);
 }

@@ -4,7 +4,7 @@
  * an interval in which records accumulate. Records that arrive after the interval are delivered at once.
  */
 import { atEndOfTurn } from '@barnabas/common';
-import type { Timer, Timers } from '@barnabas/common';
+import type { ServerTimers, Timer } from '@barnabas/common';
 import type { SharedTail, TailChunk, TailReader } from './shared-tail.js';
 
 /** About three times the time that it takes to send a message. */
@@ -28,7 +28,7 @@ export class DeliveryRounds {
   #isBusy = false;
   #interval: Timer | undefined;
 
-  constructor(private readonly timers: Timers) {}
+  constructor(private readonly timers: ServerTimers) {}
 
   /** The tail has received data. */
   add(tail: SharedTail, bytes: number): void {
@@ -70,7 +70,7 @@ export class DeliveryRounds {
     for (const deliveries of streams.values()) {
       for (const { reader, tail, chunks } of deliveries) for (const chunk of chunks) reader.deliver(tail, chunk);
       // Not `runSliced`, where readers would wait for the large requests of other clients.
-      const pause = this.timers.slicer?.pause();
+      const pause = this.timers.slicer.pause();
       if (pause !== undefined) await pause;
     }
     for (const { chunks } of taken) for (const chunk of chunks) chunk.release();

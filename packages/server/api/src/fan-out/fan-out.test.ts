@@ -2,7 +2,7 @@
 import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
 import { MemoryBudget, silentLogger, VirtualTime } from '@barnabas/common';
 import { BatchBuilder, patchBatch, v1 } from '@barnabas/protocol';
-import type { StreamListener, StreamMemory } from '@barnabas/rpc';
+import type { ServerEnvironment, StreamListener, StreamMemory } from '@barnabas/rpc';
 import { FanOut } from './fan-out.js';
 import { StreamFetches } from './stream-fetches.js';
 
@@ -38,7 +38,7 @@ async function sharing() {
     onChange: () => () => {},
     leader: () => ({ address: 'leader', leaderEpoch: 0 }),
     channel: () => ({ address: 'leader', client: () => ({ fetch }) }),
-  } as unknown as ClusterRouter;
+  } as unknown as ClusterRouter<ServerEnvironment>;
   const fanOut = new FanOut(router, budget, (fault) => {
     throw fault;
   });

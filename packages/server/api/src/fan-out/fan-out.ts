@@ -8,6 +8,7 @@ import type { ClusterRouter, FetchedData, FetchLimits } from '@barnabas/client/i
 import type { InvariantError, MemoryBudget, MemoryHolder } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
+import type { ServerEnvironment } from '@barnabas/rpc';
 import { DeliveryRounds } from './delivery-rounds.js';
 import { SharedTail } from './shared-tail.js';
 
@@ -56,15 +57,15 @@ interface Topic {
 
 export class FanOut {
   readonly #topics = new Map<string, Topic>();
-  readonly #memory: MemoryHolder | undefined;
+  readonly #memory: MemoryHolder;
   readonly #session: FetchSession;
 
   constructor(
-    private readonly router: ClusterRouter,
-    private readonly budget: MemoryBudget | undefined,
+    private readonly router: ClusterRouter<ServerEnvironment>,
+    private readonly budget: MemoryBudget,
     readonly onFault: (fault: InvariantError) => void,
   ) {
-    this.#memory = budget?.holder('responses');
+    this.#memory = budget.holder('responses');
     this.#session = new FetchSession(router, {
       windowBytes: WINDOW_BYTES,
       isWindowPerNode: true,
@@ -109,7 +110,7 @@ export class FanOut {
 
   close(): void {
     this.#session.close();
-    this.#memory?.close();
+    this.#memory.close();
   }
 
   #offer(topic: Topic, group: Group, reader: Candidate): void {
@@ -141,7 +142,7 @@ export class FanOut {
 
   /** Readers then use their own fetches, which wait for memory in a fair order. */
   get #isMemoryShort(): boolean {
-    return this.budget?.isOverdrawn(0) === true;
+    return this.budget.isOverdrawn(0);
   }
 
   #onData(topic: Topic, tail: SharedTail, data: FetchedData): void {

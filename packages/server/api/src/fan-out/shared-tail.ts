@@ -44,7 +44,7 @@ export class SharedTail {
     private position: number,
     readonly leaderEpoch: number,
     private readonly maxBytes: number,
-    private readonly memory: MemoryHolder | undefined,
+    private readonly memory: MemoryHolder,
   ) {}
 
   accepts(offset: number, leaderEpoch: number): boolean {
@@ -54,7 +54,7 @@ export class SharedTail {
   /** Returns false if the data only repeats the position. */
   add(data: FetchedData): boolean {
     if (data.batches.length === 0 && data.nextOffset <= this.position) return false;
-    this.memory?.charge(costOf(data));
+    this.memory.charge(costOf(data));
     this.#pending.push(data);
     return true;
   }
@@ -119,7 +119,7 @@ export class SharedTail {
 
   #release(parts: readonly FetchedData[]): void {
     for (const data of parts) {
-      this.memory?.release(costOf(data));
+      this.memory.release(costOf(data));
       data.release();
     }
   }

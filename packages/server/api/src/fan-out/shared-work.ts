@@ -19,7 +19,7 @@ export class SharedWork {
   constructor(
     /** The leader epoch of the last batch; -1 if there is none. */
     readonly lastEpoch: number,
-    private readonly memory: MemoryHolder | undefined,
+    private readonly memory: MemoryHolder,
   ) {}
 
   /**
@@ -31,19 +31,19 @@ export class SharedWork {
     if (results === undefined) return undefined;
     let result = results.get(key) as T | undefined;
     if (result !== undefined || results.has(key)) return result;
-    if ((this.memory?.bytes ?? 0) >= MAX_HELD_BYTES) return undefined;
+    if (this.memory.bytes >= MAX_HELD_BYTES) return undefined;
     try {
       result = compute();
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
     }
     results.set(key, result);
-    this.memory?.charge(result?.heldBytes ?? 0);
+    this.memory.charge(result?.heldBytes ?? 0);
     return result;
   }
 
   close(): void {
-    for (const result of this.#results?.values() ?? []) this.memory?.release(result?.heldBytes ?? 0);
+    for (const result of this.#results?.values() ?? []) this.memory.release(result?.heldBytes ?? 0);
     this.#results = undefined;
   }
 }

@@ -14,7 +14,7 @@
 import { createHash } from 'node:crypto';
 import { partitionForKey } from '@barnabas/client';
 import { runSliced, waitFor } from '@barnabas/common';
-import type { Steps, Timers } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import {
   BarnabasError,
   BatchBuilder,
@@ -28,6 +28,7 @@ import {
 } from '@barnabas/protocol';
 import type { CompressionType, ProducerState } from '@barnabas/protocol';
 import { compressInWorker } from '@barnabas/protocol/large-batches';
+import type { Slicing } from '@barnabas/protocol/large-batches';
 import { payloadOf, placeOf, recordsOf, toBatchRecord, visitInSteps } from './produce/entries.js';
 
 export interface RequestIdPorts {
@@ -36,7 +37,7 @@ export interface RequestIdPorts {
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number;
   /** Slices the work for a large request. */
-  readonly timers?: Pick<Timers, 'slicer'>;
+  readonly timers: Slicing;
   readonly produce: (request: v1.ProduceRequest) => Promise<v1.ProduceResponse>;
   /**
    * The caller. Omit it below ACCESS_METADATA_VERSION: a retry may then reach a node of an earlier release, which
@@ -76,7 +77,7 @@ export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPo
       return isRouted ? ports.partitionsOf(entry.topic) : 0;
     }),
   );
-  const built = runSliced(ports.timers ?? {}, batchEntries(request, counts, requestId, ports));
+  const built = runSliced(ports.timers, batchEntries(request, counts, requestId, ports));
   const { parts, entries } = built instanceof Promise ? await built : built;
   const { results } = await ports.produce({ ...request, entries, requestId: undefined, series: undefined });
   return {
@@ -202,8 +203,10 @@ function* batchOf(
     : producer.baseSequence;
   const fields = { producerId: producer.producerId, producerEpoch: producer.producerEpoch, baseSequence };
   const isSlow = compression !== 'none' && builder.sizeInBytes > MAX_INLINE_COMPRESSION_BYTES;
-  if (!isSlow || ports.timers?.slicer === undefined) return builder.build(fields);
-  return yield* waitFor(BatchBuilder.buildWith(builder, compressInWorker, fields));
+  if (!isSlow) return builder.build(fields);
+  return yield* waitFor(
+    BatchBuilder.buildWith(builder, (type, data) => compressInWorker(ports.timers, type, data), fields),
+  );
 }
 
 /** Covers keys, values and headers. Timestamps and trace contexts are left out: a retry may renew them. */

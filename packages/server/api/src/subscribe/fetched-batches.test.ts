@@ -1,6 +1,8 @@
-import { deferred } from '@barnabas/common';
+import { deferred, MemoryBudget } from '@barnabas/common';
+import { systemTimers } from '@barnabas/common/system';
 import { TaskThread } from '@barnabas/common/task-thread';
-import { BatchBuilder, patchBatch, v1 } from '@barnabas/protocol';
+import { BatchBuilder, decompress, patchBatch, v1 } from '@barnabas/protocol';
+import { UNMETERED } from '@barnabas/rpc';
 import { FetchedBatches, encodeHeader } from './fetched-batches.js';
 import type { EncodedResponse } from './wire.js';
 import { SharedWork } from '../fan-out/shared-work.js';
@@ -17,7 +19,8 @@ function fetchedBatches(topic: string, values: readonly string[], from = 5): Fet
   patchBatch(batches, 0, { baseOffset: 5, partitionLeaderEpoch: 7 });
   const state = { highWatermark: 900, lastStableOffset: 900, logStartOffset: 2, leaderEpoch: 7 };
   const data = { batches, nextOffset: 5 + values.length, ...state, release: () => undefined };
-  return new FetchedBatches(encodeHeader({ topic, topicId: 'id', partition: 300 }), data, from, 900);
+  const header = encodeHeader({ topic, topicId: 'id', partition: 300 });
+  return new FetchedBatches(header, data, from, 900, undefined, UNMETERED, undefined, { decompress, onReady() {} });
 }
 
 /** The declared length of a message, and the bytes that follow. */
@@ -71,7 +74,7 @@ test('a large batch of a shared fetch is delivered once the worker thread has de
   const state = { highWatermark: 1, lastStableOffset: 1, logStartOffset: 0, leaderEpoch: 7 };
   const data = { batches, nextOffset: 1, ...state, release: () => undefined };
   const ready = deferred<void>();
-  const decompression = { decompress: decompressInWorker(), onReady: () => ready.resolve() };
+  const decompression = { decompress: decompressInWorker(systemTimers), onReady: () => ready.resolve() };
   const header = encodeHeader({ topic: 't', topicId: 'id', partition: 0 });
   const records = new FetchedBatches(
     header,
@@ -79,8 +82,8 @@ test('a large batch of a shared fetch is delivered once the worker thread has de
     0,
     1,
     1 << 24,
-    undefined,
-    new SharedWork(7, undefined),
+    UNMETERED,
+    new SharedWork(7, MemoryBudget.unlimited(systemTimers).holder('responses')),
     decompression,
   );
   expect([records.isDecompressing, records.isDone]).toEqual([true, false]);

@@ -72,10 +72,10 @@ export class FetchedBatches implements FetchedRecords {
     data: FetchedData,
     from: number,
     endOffset: number,
-    maxRecordBytes?: number,
-    memory?: StreamMemory,
-    work?: SharedWork,
-    private readonly decompression?: Decompression,
+    maxRecordBytes: number | undefined,
+    memory: StreamMemory,
+    work: SharedWork | undefined,
+    private readonly decompression: Decompression,
   ) {
     this.#encodedHeader = encodedHeader;
     this.#data = data;
@@ -85,7 +85,7 @@ export class FetchedBatches implements FetchedRecords {
       from,
       nextOffset: data.nextOffset,
       maxRecordBytes,
-      decompress: decompression?.decompress,
+      decompress: decompression.decompress,
     };
     this.#decompressed = new DecompressedBytes(memory);
     this.#work = work;
@@ -99,7 +99,7 @@ export class FetchedBatches implements FetchedRecords {
     void encoder.ready?.then(() => {
       if (this.#isReleased) return;
       this.#trackBatch();
-      this.decompression?.onReady();
+      this.decompression.onReady();
     });
   }
 

@@ -24,7 +24,7 @@ import { InvariantError, TurnBuffer } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import { LOCAL_PEER, peerHost } from '@barnabas/rpc';
-import type { CallContext, FaultListener, MessageStream } from '@barnabas/rpc';
+import type { CallContext, FaultListener, MessageStream, ServerEnvironment } from '@barnabas/rpc';
 import type { FanOut } from '../fan-out/fan-out.js';
 import { StreamFetches } from '../fan-out/stream-fetches.js';
 import type { StreamFetch } from '../fan-out/stream-fetches.js';
@@ -44,7 +44,7 @@ import type { EncodedResponse, SubscribeOutput } from './wire.js';
 import { decompressUnlessClosed } from '@barnabas/protocol/large-batches';
 
 export interface SubscribeParts {
-  readonly router: ClusterRouter;
+  readonly router: ClusterRouter<ServerEnvironment>;
   readonly metrics: SubscribeMetrics;
   /** The limit on bytes fetched but not pushed, per stream. */
   readonly bufferBytes: number;
@@ -88,7 +88,7 @@ interface Running {
 
 export class SubscribeSession {
   readonly #stream: Stream;
-  readonly #context: Pick<CallContext, 'peer' | 'method'> & Partial<Pick<CallContext, 'caller' | 'memory'>>;
+  readonly #context: Pick<CallContext, 'peer' | 'method' | 'memory'> & Partial<Pick<CallContext, 'caller'>>;
   readonly #parts: SubscribeParts;
   readonly #onOver: () => void;
   readonly #fetching = new Map<number, StreamFetch>();
@@ -112,7 +112,7 @@ export class SubscribeSession {
 
   constructor(
     stream: Stream,
-    context: Pick<CallContext, 'peer' | 'method'> & Partial<Pick<CallContext, 'caller' | 'memory'>>,
+    context: Pick<CallContext, 'peer' | 'method' | 'memory'> & Partial<Pick<CallContext, 'caller'>>,
     parts: SubscribeParts,
     onOver: () => void,
   ) {
@@ -312,8 +312,8 @@ export class SubscribeSession {
   #fetch({ subscription, start, fetches }: Running, effect: Effect & { readonly kind: 'fetch' }): void {
     const { partition, generation, offset, leaderEpoch } = effect;
     const encodedHeader = encodeHeader(partition);
-    const decompression = this.#parts.router.environment.timers.slicer && {
-      decompress: decompressUnlessClosed(() => this.#isEnded),
+    const decompression = {
+      decompress: decompressUnlessClosed(this.#parts.router.environment.timers, () => this.#isEnded),
       onReady: () => this.#input(() => subscription.decompressed()),
     };
     let from = offset;

@@ -39,7 +39,7 @@ function admitProducers(log: LogParts, batches: readonly PlannedBatch[]): void {
   const { producers } = log.state;
   for (const { header } of batches) {
     if (header.producerId !== -1 && producers.entry(header.producerId) === undefined)
-      log.environment.producerMemory?.admit(header.producerId, producers.size);
+      log.environment.producerMemory.admit(header.producerId, producers.size);
   }
 }
 

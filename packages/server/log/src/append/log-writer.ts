@@ -11,7 +11,7 @@
  *   after a failure nothing more is written.
  */
 import { assert, deferred } from '@barnabas/common';
-import type { Clock, Deferred, Timer, Timers } from '@barnabas/common';
+import type { Clock, Deferred, ServerTimers, Timer } from '@barnabas/common';
 import type { PlannedBatch } from './append-plan.js';
 import type { LogMetrics } from '../log-metrics.js';
 import type { LogEntry, LogStorage } from '../storage/log-storage.js';
@@ -48,7 +48,7 @@ export interface FlushPolicy {
 export interface LogWriterOptions {
   readonly storage: LogStorage;
   readonly clock: Clock;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly metrics: LogMetrics;
   readonly maxWriteBytes: number;
   readonly maxUnstableBytes: number;
@@ -247,7 +247,7 @@ export class LogWriter {
         }
         this.#writing = group;
         // The append of these batches has already taken much of this turn.
-        if (group.batches.length >= MANY_BATCHES) await this.options.timers.slicer?.nextTurn();
+        if (group.batches.length >= MANY_BATCHES) await this.options.timers.slicer.nextTurn();
         if (group.segmentEnd !== undefined) await this.#syncWritten();
         const sync = group.write !== undefined || this.#isSynced(group);
         group.write ??= this.#store(group, sync);

@@ -1,4 +1,5 @@
 /** A leader checks or recomputes what a producer's batch header states about its records. */
+import { systemTimers } from '@barnabas/common/system';
 import {
   BatchBudget,
   BatchBuilder,
@@ -117,14 +118,16 @@ test('an append uses batches that were recompressed in advance, unless the codec
     const { store } = await open({ compressionType: compression });
     const batch = batchOf(['a', 'b'], { timestamps: [NOW, NOW + 1] });
     setMaxTimestamp(batch, 0, -1);
-    await recompressAhead(batch, Infinity, config);
+    await recompressAhead(systemTimers.workers, batch, Infinity, config);
     const build = jest.spyOn(BatchBuilder.prototype, 'build');
     expect(await store(batch)).toMatchObject({ compression, recordCount: 2, maxTimestamp: NOW + 1 });
     expect(build).toHaveBeenCalledTimes(compression === 'gzip' ? 0 : 1);
     build.mockRestore();
   }
   const corrupt = batchOf(['a']).fill(0, AT.crc, AT.attributes);
-  await expect(recompressAhead(corrupt, Infinity, config)).rejects.toMatchObject({ errorName: 'CORRUPT_MESSAGE' });
+  await expect(recompressAhead(systemTimers.workers, corrupt, Infinity, config)).rejects.toMatchObject({
+    errorName: 'CORRUPT_MESSAGE',
+  });
 });
 
 test.each([
@@ -145,6 +148,7 @@ test.each([
     const { crc, baseTimestamp, maxTimestamp } = await store(Buffer.from(batch));
     const config: LogConfig = { ...DEFAULT_LOG_CONFIG, compressionType, messageTimestampType: 'LogAppendTime' };
     await recompressAhead(
+      systemTimers.workers,
       batch,
       Infinity,
       config,

@@ -1,12 +1,12 @@
 /** Recompresses large batches, and stamps their delayed records, in a worker thread before their append, which cannot yield. */
 import path from 'node:path';
-import type { Clock } from '@barnabas/common';
+import type { Clock, Workers } from '@barnabas/common';
 import { TaskThread } from '@barnabas/common/task-thread';
 import type { TaskOptions } from '@barnabas/common/task-thread';
 import { BarnabasError, errorFromProto, splitBatches } from '@barnabas/protocol';
 import type { BatchBudget } from '@barnabas/protocol';
 import type { LogConfig } from '../log-config.js';
-import type { recompress } from './recompression-task.js';
+import { recompress } from './recompression-task.js';
 import { mayBeDelayed, needsRecompression, rememberRecompressed } from './reencode-batches.js';
 
 /** Fewer decompressed bytes take at most about 50 ms. The highest levels are ten times slower. */
@@ -34,6 +34,7 @@ const thread = new TaskThread<{ recompress: typeof recompress }>(
  * rejects if the batches cannot be recompressed, or become too large.
  */
 export function recompressAhead(
+  workers: Workers,
   batches: Buffer,
   decompressedBytes: number,
   config: LogConfig,
@@ -47,11 +48,13 @@ export function recompressAhead(
   if (delayed.size === 0 && !needsRecompression(batches, config)) return undefined;
   // A view would be sent with the whole request that it is part of.
   const input = { batches: new Uint8Array(batches), config, delayed, now: stamping?.clock.now() ?? -1 };
-  return thread.run('recompress', input, { ...options, bytes: COPIES * decompressedBytes }).then((outcome) => {
-    if ('error' in outcome) throw errorFromProto(outcome.error);
-    const { buffer, byteOffset, length } = outcome.batches;
-    rememberRecompressed(batches, { ...outcome, batches: Buffer.from(buffer, byteOffset, length) });
-  });
+  return thread
+    .runOn(workers, { recompress }, 'recompress', input, { ...options, bytes: COPIES * decompressedBytes })
+    .then((outcome) => {
+      if ('error' in outcome) throw errorFromProto(outcome.error);
+      const { buffer, byteOffset, length } = outcome.batches;
+      rememberRecompressed(batches, { ...outcome, batches: Buffer.from(buffer, byteOffset, length) });
+    });
 }
 
 function delayedIn(batches: Buffer, { budget, clock }: Stamping): ReadonlySet<number> {

@@ -168,7 +168,9 @@ export class SegmentRewriter {
         return stays;
       };
       const reader = yield* openInSteps(this.timers, bytes);
-      const rest = yield* retainRecordsInSteps(bytes, reader, isRetained, this.timers.slicer && compressInWorker);
+      const rest = yield* retainRecordsInSteps(bytes, reader, isRetained, (type, data) =>
+        compressInWorker(this.timers, type, data),
+      );
       yield* mapInSteps(removed, RECORDS_PER_STEP, (record) => this.recordFilter.removed(record));
       return rest;
     } catch (error) {

@@ -7,8 +7,8 @@
  * if a directory that had logs is missing or empty, just as when a single disk is replaced. The controllers then no
  * longer rely on any data that this broker had.
  */
-import { DestructionRule, formatPartition } from '@barnabas/common';
-import type { DiskMonitor } from '@barnabas/common';
+import { DestructionRule, formatPartition, MemoryBudget, serverTimers } from '@barnabas/common';
+import type { DiskMonitor, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
 import type { DiskSpace } from '@barnabas/store';
@@ -44,11 +44,19 @@ const OPEN_FILES_SHARE = 0.6;
 
 const DISK_ERRORS: ReadonlySet<unknown> = new Set(['io', 'no-space', 'not-found', 'not-a-directory', 'locked']);
 
+export interface OpenLogDisksOptions extends Omit<LogManagerOptions, 'timers' | 'memory'> {
+  readonly timers: Timers;
+  /** Without it, only `limits` apply. */
+  readonly memory?: MemoryBudget | undefined;
+}
+
 /**
  * Opens the logs of a broker in `directory` and `moreDirectories`. Throws INCONSISTENT_CLUSTER_ID if one belongs to
  * another node, and KAFKA_STORAGE_ERROR if another process is using it or its disk fails.
  */
-export async function openLogDisks(options: LogManagerOptions): Promise<LogManager> {
+export async function openLogDisks(given: OpenLogDisksOptions): Promise<LogManager> {
+  const timers = serverTimers(given.timers);
+  const options = { ...given, timers, memory: given.memory ?? MemoryBudget.unlimited(timers) };
   const { directory, moreDirectories = [], newDirectoryId } = options;
   const directories = [directory, ...moreDirectories];
   const limits = shareOf(

@@ -36,7 +36,7 @@ export function findJournalOf(
 ): Promise<FoundJournal> {
   const { journalBytes, maxJournaledBytes, minJournaledWrites } = { ...DEFAULT_LOG_LIMITS, ...limits };
   const { totalBytes = Infinity } = factory.below.diskNow(directory) ?? {};
-  const budgetBytes = ((memory?.limitBytes ?? Infinity) * MAX_BUDGET_SHARE) / (1 + moreDirectories.length);
+  const budgetBytes = (memory.limitBytes * MAX_BUDGET_SHARE) / (1 + moreDirectories.length);
   const maxGrownBytes = Math.floor(Math.min(totalBytes * MAX_JOURNAL_SHARE, budgetBytes));
   return findJournal(factory, directory, `${directory}/${CHECKPOINTS}`, {
     maxBytes: Math.min(journalBytes, maxGrownBytes),

@@ -83,7 +83,7 @@ export class StoredLogManager {
   readonly openLogs = new Map<string, OpenLog>();
   readonly #limits: LogLimits;
   readonly #cache: TailCache;
-  readonly #producerMemory: ProducerMemory | undefined;
+  readonly #producerMemory: ProducerMemory;
   readonly #keyMemory: ShrinkableMemory;
   readonly #opener: LogOpener;
   readonly #metrics: LogMetrics;
@@ -103,7 +103,7 @@ export class StoredLogManager {
     const maxSegmentBytes = Math.max(MIN_SEGMENT_BYTES, totalBytes / MIN_SEGMENTS_PER_DISK);
     this.#limits = { ...DEFAULT_LOG_LIMITS, maxSegmentBytes, ...options.limits };
     this.#cache = new TailCache(this.#limits.tailCacheBytes, options.memory);
-    this.#producerMemory = options.memory && new ProducerMemory(options.memory);
+    this.#producerMemory = new ProducerMemory(options.memory);
     this.#keyMemory = new ShrinkableMemory(options.memory, 'cache', () => {
       for (const log of this.logs()) log.clearKeyCache();
       this.#keyMemory.set(0);
@@ -297,7 +297,7 @@ export class StoredLogManager {
     this.#checkpointTimer?.cancel();
     this.deleted.close();
     this.#cache.close();
-    this.#producerMemory?.close();
+    this.#producerMemory.close();
     this.#keyMemory.close();
     this.states.stop();
     await this.files.whenIdle();
@@ -321,7 +321,6 @@ export class StoredLogManager {
 
   /** Counting periodically keeps the append path free of accounting. */
   #recountMemory(): void {
-    if (this.#producerMemory === undefined) return;
     const { isShort } = this.#producerMemory;
     let [producers, keyBytes] = [0, 0];
     for (const log of this.logs()) {

@@ -1,4 +1,5 @@
 /** The mark is the offset up to which a key index is complete. It must never stay above a truncation point. */
+import { VirtualTime } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { MemoryStoreFactory } from '@barnabas/store';
 import type { KeyValueStore } from '@barnabas/store';
@@ -28,7 +29,7 @@ class Setup {
   newIndex(): KeyIndex {
     return new KeyIndex({
       store: this.store,
-      timers: {},
+      timers: new VirtualTime(),
       log: () => ({ logStartOffset: 0, logEndOffset: this.logEndOffset }),
       read: async ({ offset }) => {
         if (this.readError !== undefined) throw this.readError;

@@ -327,7 +327,7 @@ async function* entriesIn(timers: Slicing, batches: readonly Buffer[]): AsyncGen
         if (key !== null) entries.push({ type: 'put', key: entryKey(hashOf(key), offset), value: NOTHING });
         if (++records % RECORDS_PER_STEP !== 0) continue;
         yield entries.splice(0);
-        await timers.slicer?.pause();
+        await timers.slicer.pause();
       }
     } catch (error) {
       // The batch predates the index, so it was never validated. No reader can decode it either.

@@ -6,7 +6,7 @@
  * OFFSET_OUT_OF_RANGE rather than corruption, and `changing` distinguishes the two.
  */
 import { formatPartition } from '@barnabas/common';
-import type { Timers } from '@barnabas/common';
+import type { ServerTimers } from '@barnabas/common';
 import { BarnabasError, hasAdjacentGaps, mergeGaps, readBatchHeader } from '@barnabas/protocol';
 import type { LogHealth } from '../log-health.js';
 import type { LogMetrics } from '../log-metrics.js';
@@ -39,7 +39,7 @@ export interface LogReaderOptions {
   readonly metrics: LogMetrics;
   readonly storage: LogStorage;
   readonly tail: LogTail;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly state: () => LogState;
   readonly tier: () => Pick<StoredLogTier, 'localStartOffset' | 'read'>;
   /** Everything below can be read from disk. */

@@ -5,7 +5,7 @@
  * where aborted transactions are. Beyond a budget the count is estimated, and the next call continues the reading. An
  * estimate is never 0, and never exceeds the segment's records. Protocol: docs/protocols/fetch.md, section 8.
  */
-import type { Timer, Timers } from '@barnabas/common';
+import type { ServerTimers, Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { AbortedTransaction } from '../append/log-transactions.js';
 import type { LogState } from '../log-state.js';
@@ -52,7 +52,7 @@ export class RecordCounter {
   /** The counts that continue to read tiered storage after their callers have taken an estimate. */
   readonly #overdue = new Set<Promise<unknown>>();
 
-  constructor(private readonly timers: Timers) {}
+  constructor(private readonly timers: ServerTimers) {}
 
   async count(log: CountedLog, from: number, to: number): Promise<number> {
     const { localStartOffset, state } = log;

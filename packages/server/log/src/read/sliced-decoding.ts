@@ -1,11 +1,12 @@
 /** Decodes stored batches without holding the event loop. A small batch can expand to 64 MiB or a million records. */
 import { KEEP_TURN, runSliced, waitFor } from '@barnabas/common';
-import type { Steps, Timers } from '@barnabas/common';
+import type { Steps } from '@barnabas/common';
 import { BarnabasError, DecompressionPostponed, RecordReader } from '@barnabas/protocol';
 import type { DecodeOptions, StoredRecord } from '@barnabas/protocol';
 import { decompressInWorker } from '@barnabas/protocol/large-batches';
+import type { Slicing } from '@barnabas/protocol/large-batches';
 
-export type Slicing = Pick<Timers, 'slicer'>;
+export type { Slicing };
 
 export const WITHOUT_HEADERS: DecodeOptions = { headerNames: [] };
 export const RECORDS_PER_STEP = 2_000;
@@ -15,7 +16,7 @@ const MAX_SMALL_BYTES = 256 * 1024;
 
 /** Runs the steps for one of many batches, which may each be too short to yield. */
 export async function runPaced<Result>(timers: Slicing, steps: Steps<Result>): Promise<Result> {
-  const pause = timers.slicer?.pause();
+  const pause = timers.slicer.pause();
   if (pause !== undefined) await pause;
   return runSliced(timers, steps);
 }
@@ -34,13 +35,12 @@ export function openWithin(
   }
 }
 
-export function* openInSteps({ slicer }: Slicing, batch: Buffer, options?: DecodeOptions): Steps<RecordReader> {
-  if (slicer === undefined) return new RecordReader(batch, 0, options);
+export function* openInSteps(timers: Slicing, batch: Buffer, options?: DecodeOptions): Steps<RecordReader> {
   const small = openWithin(batch, MAX_SMALL_BYTES, options);
   if (small !== undefined) return small;
   yield;
   try {
-    return new RecordReader(batch, 0, { ...options, decompress: decompressInWorker() });
+    return new RecordReader(batch, 0, { ...options, decompress: decompressInWorker(timers) });
   } catch (error) {
     if (!(error instanceof DecompressionPostponed)) throw error;
     return new RecordReader(batch, 0, { ...options, decompress: yield* waitFor(error.ready) });

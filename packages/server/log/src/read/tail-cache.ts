@@ -77,7 +77,7 @@ export class TailCache {
 
   constructor(
     readonly maxBytes: number,
-    budget?: MemoryBudget,
+    budget: MemoryBudget,
   ) {
     this.#space = new CacheSpace(maxBytes, budget);
   }
@@ -108,7 +108,7 @@ class CacheSpace {
 
   constructor(
     private readonly maxBytes: number,
-    budget: MemoryBudget | undefined,
+    budget: MemoryBudget,
   ) {
     this.memory = new ShrinkableMemory(budget, 'cache', (bytes) => this.trim(this.memory.bytes - bytes));
   }

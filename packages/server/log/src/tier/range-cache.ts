@@ -33,7 +33,7 @@ export class RangeCache {
   #reads = 0;
   readonly #memory: ShrinkableMemory;
 
-  constructor(budget?: MemoryBudget) {
+  constructor(budget: MemoryBudget) {
     this.#memory = new ShrinkableMemory(budget, 'cache', (bytes) => this.#trim(this.#memory.bytes - bytes));
   }
 

@@ -1,5 +1,5 @@
 /** Read amplification of RemoteStore: bytes downloaded per byte returned to readers. */
-import { noMetrics } from '@barnabas/common';
+import { MemoryBudget, noMetrics, VirtualTime } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
 import { MemoryObjects } from '@barnabas/store';
 import { batchOf } from '../test-support.js';
@@ -29,7 +29,16 @@ function storeOf(partitions: number) {
     },
   });
   const segments = Array.from({ length: partitions }, (_, at) => ({ ...segment, name: `${at}/segment` }));
-  return { store: new RemoteStore({ objects, clusterId: 'c', metrics: noMetrics }), segments, link };
+  return {
+    store: new RemoteStore({
+      objects,
+      clusterId: 'c',
+      metrics: noMetrics,
+      memory: MemoryBudget.unlimited(new VirtualTime()),
+    }),
+    segments,
+    link,
+  };
 }
 
 test.each([

@@ -19,7 +19,7 @@ export interface RemoteStoreOptions {
   readonly objects: ObjectStore;
   readonly clusterId: string;
   readonly metrics: Metrics;
-  readonly memory?: MemoryBudget | undefined;
+  readonly memory: MemoryBudget;
 }
 
 const CACHED_INDEXES = 4096;

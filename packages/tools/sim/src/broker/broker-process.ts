@@ -24,7 +24,7 @@ import { changesBetween, configuredBroker, emptyImage } from '@barnabas/metadata
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { ANONYMOUS_PRINCIPAL, LOCAL_PEER } from '@barnabas/rpc';
+import { ANONYMOUS_PRINCIPAL, LOCAL_PEER, serverEnvironment, UNMETERED } from '@barnabas/rpc';
 import type { Caller } from '@barnabas/rpc';
 import type { StoreFactory } from '@barnabas/store';
 import { MountedFactory } from '../disk/mounted-factory.js';
@@ -116,7 +116,13 @@ export class BrokerProcess {
     const clock = scheduler.clock(() => this.world.skewMs);
     this.#node = await ReplicaNode.open({
       config: plan.config,
-      environment: { clock, timers: this.#scope, random: rng, logger: this.#logger(), metrics: noMetrics },
+      environment: serverEnvironment({
+        clock,
+        timers: this.#scope,
+        random: rng,
+        logger: this.#logger(),
+        metrics: noMetrics,
+      }),
       openLogs: (options) => this.#openLogs(options),
       configs: this.#configs,
       publisher: this.#publisher,
@@ -168,13 +174,17 @@ export class BrokerProcess {
     this.#accept(
       link,
       // A simulated message is shared with its sender, so the broker must not keep its buffer.
-      (end, { produce }) => produce.produceStream(end, { caller: CALLER, peer: LOCAL_PEER }),
+      (end, { produce }) => produce.produceStream(end, { caller: CALLER, peer: LOCAL_PEER, memory: UNMETERED }),
       observe,
     );
   }
 
   fetchStream(link: FetchLink, observe: (message: v1.FetchResponse) => void): void {
-    this.#accept(link, (end, { reads }) => void new FetchStream(end, reads, () => undefined), observe);
+    this.#accept(
+      link,
+      (end, { reads }) => void new FetchStream(end, reads, () => undefined, CALLER, UNMETERED),
+      observe,
+    );
   }
 
   listOffsets(request: v1.ListOffsetsRequest): Promise<v1.ListOffsetsResponse> {

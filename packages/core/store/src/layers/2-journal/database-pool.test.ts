@@ -1,4 +1,4 @@
-import { VirtualTime } from '@barnabas/common';
+import { MemoryBudget, VirtualTime } from '@barnabas/common';
 import { MemoryStoreFactory } from '../../index.js';
 import * as fc from 'fast-check';
 import { DatabasePool } from './database-pool.js';
@@ -13,6 +13,7 @@ test('the users of a database start in the order of their calls, also while the 
         factory: new MemoryStoreFactory(),
         clock: time,
         timers: time,
+        memory: MemoryBudget.unlimited(time),
         onCloseError: jest.fn(),
         ...sizes,
       });

@@ -22,7 +22,7 @@ export interface DatabasePoolOptions {
   readonly idleCloseMs: number;
   readonly writeBufferBytes: number;
   readonly totalWriteBufferBytes: number;
-  readonly memory?: MemoryBudget | undefined;
+  readonly memory: MemoryBudget;
   /** A database was closed, with or without an error. */
   readonly onClosed?: ((location: string) => void) | undefined;
   /** A close failed; the database counts as closed. */
@@ -65,11 +65,11 @@ export class DatabasePool {
   #areAllInUse = false;
   #idleTimer: Timer | undefined;
   #usedWriteBufferBytes = 0;
-  readonly #databaseMemory: MemoryHolder | undefined;
+  readonly #databaseMemory: MemoryHolder;
   readonly #bufferMemory: ShrinkableMemory;
 
   constructor(private readonly options: DatabasePoolOptions) {
-    this.#databaseMemory = options.memory?.holder('storage');
+    this.#databaseMemory = options.memory.holder('storage');
     this.#bufferMemory = new ShrinkableMemory(options.memory, 'storage', (bytes) => this.#shrink(bytes));
   }
 
@@ -154,7 +154,7 @@ export class DatabasePool {
       open.bufferedBytes += added;
       this.#bufferMemory.add(added);
     };
-    const store = this.options.factory.open(location, { writeBufferBytes, ...(this.options.memory && { onBuffered }) });
+    const store = this.options.factory.open(location, { writeBufferBytes, onBuffered });
     const now = this.options.clock.monotonic();
     const open: OpenStore = {
       location,
@@ -168,7 +168,7 @@ export class DatabasePool {
     };
     this.#open.set(location, open);
     this.#usedWriteBufferBytes += writeBufferBytes;
-    this.#databaseMemory?.charge(DATABASE_BYTES);
+    this.#databaseMemory.charge(DATABASE_BYTES);
     store.catch(() => this.#remove(open));
     return open;
   }
@@ -177,7 +177,7 @@ export class DatabasePool {
     if (this.#open.get(open.location) === open) {
       this.#open.delete(open.location);
       this.#usedWriteBufferBytes -= open.writeBufferBytes;
-      this.#databaseMemory?.release(DATABASE_BYTES);
+      this.#databaseMemory.release(DATABASE_BYTES);
       this.#bufferMemory.add(-open.bufferedBytes);
     }
     this.#notify();

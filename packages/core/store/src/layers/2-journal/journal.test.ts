@@ -2,7 +2,7 @@
 import { appendFile, mkdtemp, open, readdir, rm, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { deferred, SeededRandom, VirtualTime } from '@barnabas/common';
+import { deferred, MemoryBudget, SeededRandom, VirtualTime } from '@barnabas/common';
 import * as fc from 'fast-check';
 import {
   findJournal,
@@ -46,6 +46,7 @@ async function begin(disk: Disk | ValueFileStores, directory: string, limits = L
   const stores = await found.begin(
     {
       pool: { ...sizes, clock: time, timers: time, onCloseError: (location) => failures.push(location) },
+      memory: MemoryBudget.unlimited(time),
       maySeal: () => false,
       onSetAside: () => undefined,
       onChanged: () => undefined,

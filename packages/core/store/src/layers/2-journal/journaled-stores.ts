@@ -38,7 +38,7 @@ export interface JournalEnvironment {
   readonly onChanged: (location: string) => void;
   /** Lets the owner resume and flush a closed store whose puts would otherwise be replayed. Must not reject. */
   readonly beforeReplay: (location: string) => Promise<void>;
-  readonly memory?: MemoryBudget | undefined;
+  readonly memory: MemoryBudget;
   /** Pending puts could not be written to this database. The journal keeps them. */
   readonly onFlushFailed: (location: string, error: unknown) => void;
   /** A file of the journal could not be written or removed. No acknowledged put is lost. */

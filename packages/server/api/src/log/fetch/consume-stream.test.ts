@@ -2,6 +2,7 @@
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, BatchBuilder, ERRORS, errorToProto, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
+import { UNMETERED } from '@barnabas/rpc';
 import type { ResponseStream, StreamListener } from '@barnabas/rpc';
 import { ConsumeStream } from './consume-stream.js';
 import { endedMessage } from './fetch-stream.js';
@@ -200,7 +201,7 @@ class Client {
       v1.ConsumeRequest.create({ topic: 't', ...request }),
       stream,
       log,
-      { timeoutMs: undefined },
+      { timeoutMs: undefined, memory: UNMETERED },
       () => {},
     );
   }

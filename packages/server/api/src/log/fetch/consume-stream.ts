@@ -27,7 +27,7 @@ import {
   toBarnabasError,
   v1,
 } from '@barnabas/protocol';
-import type { ConsumedChunk } from '@barnabas/protocol';
+import type { ConsumedChunk, Decompress } from '@barnabas/protocol';
 import { DecompressedBytes, timeToTry } from '@barnabas/rpc';
 import type { CallContext, ResponseStream } from '@barnabas/rpc';
 import { concatRecords, decodeAll } from '../../fan-out/shared-records.js';
@@ -112,7 +112,7 @@ export class ConsumeStream {
   #isFlowing = false;
   /** Waiting for the next turn of the event loop. */
   #isYielding = false;
-  readonly #decompress = decompressUnlessClosed(() => this.#isOver);
+  readonly #decompress: Decompress;
   #isOver = false;
   #stopWatching: () => void = () => {};
   #retryTimer: Timer | undefined;
@@ -131,7 +131,7 @@ export class ConsumeStream {
     request: v1.ConsumeRequest,
     stream: ResponseStream<v1.ConsumeResponse>,
     log: LogReads,
-    context: Pick<CallContext, 'timeoutMs'> & Partial<Pick<CallContext, 'caller' | 'memory'>>,
+    context: Pick<CallContext, 'timeoutMs' | 'memory'> & Partial<Pick<CallContext, 'caller'>>,
     onClose: () => void,
   ) {
     this.#request = request;
@@ -150,6 +150,7 @@ export class ConsumeStream {
       context.caller,
       context.memory,
     );
+    this.#decompress = decompressUnlessClosed(log.timers, () => this.#isOver);
     this.#decompressed = new DecompressedBytes(context.memory);
     stream.handle({
       onMessage() {},
@@ -497,7 +498,7 @@ export class ConsumeStream {
       checkCrcs: this.#log.isRouted,
       maxRecordBytes,
       onDecompressed: this.#decompressed.set,
-      decompress: this.#log.timers.slicer && this.#decompress,
+      decompress: this.#decompress,
     });
   }
 
@@ -513,7 +514,7 @@ export class ConsumeStream {
 
   /** A reader in this process takes messages in microtasks, so its backpressure never ends the turn. */
   #yieldIfDue(): void {
-    const pause = this.#log.timers.slicer?.pause();
+    const pause = this.#log.timers.slicer.pause();
     this.#isYielding = pause !== undefined;
     void pause?.then(() => {
       this.#isYielding = false;

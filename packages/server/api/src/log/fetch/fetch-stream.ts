@@ -35,7 +35,7 @@ export class FetchStream {
   #isHalfClosed = false;
   #isOver = false;
 
-  constructor(stream: Stream, log: LogReads, onClose: () => void, caller?: Caller, memory?: StreamMemory) {
+  constructor(stream: Stream, log: LogReads, onClose: () => void, caller: Caller | undefined, memory: StreamMemory) {
     this.#stream = stream;
     this.#log = log;
     this.#reads = new FilteredReads(log, (message, release) => this.#send(message, release), caller, memory);

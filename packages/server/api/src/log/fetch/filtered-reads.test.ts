@@ -1,6 +1,7 @@
 /** Flow control of filtered reads, on a log that delivers whenever it has credit and is not blocked. */
 import { VirtualTime } from '@barnabas/common';
 import { BatchBuilder, patchBatch, v1 } from '@barnabas/protocol';
+import { UNMETERED } from '@barnabas/rpc';
 import { ManualSlicer } from '../../../../../../test/support/manual-slicer.js';
 import { FilteredReads } from './filtered-reads.js';
 import type { LogReads, ReadSink } from './port.js';
@@ -34,6 +35,7 @@ function start(valueBytes: number, batches: number) {
     { open, timers } as unknown as LogReads,
     (response) => received.push(response) > 0,
     undefined,
+    UNMETERED,
   );
   reads.read(v1.FetchSubscribe.create({ filter: { key: Buffer.from('absent') } }));
   return { timers, state, received, reads };
@@ -70,7 +72,7 @@ test.each([
     done?.();
     return received.push(nextOffset) > 0;
   };
-  const reads = new FilteredReads({ open, timers } as unknown as LogReads, sink, undefined);
+  const reads = new FilteredReads({ open, timers } as unknown as LogReads, sink, undefined, UNMETERED);
   const read = reads.read(v1.FetchSubscribe.create({ filter: { key: Buffer.from('absent') } }));
   const deliver = open.mock.calls[0]?.[0];
   expect(

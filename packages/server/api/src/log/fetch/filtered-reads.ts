@@ -9,7 +9,7 @@
  *   FRE4  while a large message is filtered in slices, later messages wait in order
  */
 import { runSliced } from '@barnabas/common';
-import type { Steps, Timer, Timers } from '@barnabas/common';
+import type { ServerTimers, Steps, Timer } from '@barnabas/common';
 import { checkFilter, filterBatchesInSteps } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
@@ -33,7 +33,7 @@ interface Filtering {
 export class FilteredReads implements PartitionReads {
   readonly #reads: PartitionReads;
   readonly #sink: ReadSink;
-  readonly #timers: Timers;
+  readonly #timers: ServerTimers;
   readonly #checkCrcs: boolean;
   readonly #filterings = new Map<number, Filtering>();
   /** Credit that was spent on removed records, and is returned in the next turn. */
@@ -46,7 +46,7 @@ export class FilteredReads implements PartitionReads {
   #nextTurn: Timer | undefined;
   #holdTimer: Timer | undefined;
 
-  constructor(log: LogReads, sink: ReadSink, caller: Caller | undefined, memory?: StreamMemory) {
+  constructor(log: LogReads, sink: ReadSink, caller: Caller | undefined, memory: StreamMemory) {
     this.#sink = sink;
     this.#timers = log.timers;
     this.#checkCrcs = log.isRouted;
@@ -118,11 +118,8 @@ export class FilteredReads implements PartitionReads {
       this.#sendHeld(filtering);
       return this.#send(message, release);
     }
-    const steps = filterBatchesInSteps(
-      message.batches,
-      filtering.filter,
-      this.#checkCrcs,
-      this.#timers.slicer && filterInWorker,
+    const steps = filterBatchesInSteps(message.batches, filtering.filter, this.#checkCrcs, (batch, filter) =>
+      filterInWorker(this.#timers, batch, filter),
     );
     let step = steps.next();
     for (; step.done !== true; step = steps.next()) {

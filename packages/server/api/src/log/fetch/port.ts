@@ -2,7 +2,7 @@
  * The interface that a node implements for the read path of LogService: pushing a partition from an offset within the
  * client's credit, and looking up offsets. A broker reads from its replicas, and a gateway through its router.
  */
-import type { Clock, InvariantError, Timers } from '@barnabas/common';
+import type { Clock, InvariantError, ServerTimers } from '@barnabas/common';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
 import type { SharedMessages } from '../../fan-out/shared-records.js';
@@ -10,7 +10,7 @@ import type { SharedWork } from '../../fan-out/shared-work.js';
 
 export interface LogReads {
   /** Opens one client's reads, which share one credit. `caller` identifies the client if the node forwards reads. */
-  open(sink: ReadSink, caller?: Caller, memory?: StreamMemory): PartitionReads;
+  open(sink: ReadSink, caller: Caller | undefined, memory: StreamMemory): PartitionReads;
   /** Reports each entry's result by index as soon as it is available. Resolves after the last one. */
   findOffsets(lookup: OffsetLookup, onResult: (index: number, result: v1.ListOffsetsResult) => void): Promise<void>;
   /** Throws INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, BROKER_NOT_AVAILABLE. */
@@ -25,7 +25,7 @@ export interface LogReads {
   consumed(topic: string, records: number): void;
   readonly onFault: (fault: InvariantError) => void;
   readonly clock: Clock;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly limits: ReadLimits;
   /** Whether this node also reads partitions that other nodes lead, and so can resume a leaderless partition. */
   readonly isRouted: boolean;

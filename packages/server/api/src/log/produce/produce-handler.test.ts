@@ -1,5 +1,6 @@
 import { VirtualTime } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
+import { UNMETERED } from '@barnabas/rpc';
 import type { Caller, MessageStream } from '@barnabas/rpc';
 import { ManualSlicer } from '../../../../../../test/support/manual-slicer.js';
 import { ProduceHandler } from './produce-handler.js';
@@ -78,7 +79,7 @@ test('rejected entries and requests with acks=0 are logged, at a limited rate', 
   type Stream = MessageStream<v1.ProduceStreamRequest, v1.ProduceStreamResponse>;
   const rig = new Rig();
   const stream = { handle: jest.fn<void, Parameters<Stream['handle']>>(), write: jest.fn() };
-  rig.handler.produceStream(stream as unknown as Stream, { caller: CALLER, peer: 'local' });
+  rig.handler.produceStream(stream as unknown as Stream, { caller: CALLER, peer: 'local', memory: UNMETERED });
   const send = (...sizes: number[]): void => {
     const silent = { ...request(sizes.map((size) => batchEntry(Buffer.alloc(size)))), acks: v1.Acks.NONE };
     stream.handle.mock.calls[0]?.[0].onMessage({ correlationId: 1, answerEarly: false, request: silent });

@@ -10,7 +10,7 @@
  * Protocol: docs/protocols/produce.md.
  */
 import { deferred, InvariantError, runSliced, TRACEPARENT } from '@barnabas/common';
-import type { Clock, Deferred, Logger, Span, Steps, Timer, Timers, Tracer } from '@barnabas/common';
+import type { Clock, Deferred, Logger, ServerTimers, Span, Steps, Timer, Tracer } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
 import { BarnabasError, BatchBudget, toBarnabasError, v1 } from '@barnabas/protocol';
 import { LOCAL_PEER, timeToTry } from '@barnabas/rpc';
@@ -39,7 +39,7 @@ export interface ProduceHandlerParts {
   readonly limits: RequestLimits;
   readonly budget: WriteBudget;
   readonly clock: Clock;
-  readonly timers: Timers;
+  readonly timers: ServerTimers;
   readonly metrics: ProduceMetrics;
   readonly logger: Pick<Logger, 'warn'>;
   /** Absent where tracing is off. */
@@ -48,7 +48,7 @@ export interface ProduceHandlerParts {
 
 /** The parts of a call's context that the handler needs, such as the caller. */
 export type WriteContext = Pick<CallContext, 'caller' | 'peer'> &
-  Partial<Pick<CallContext, 'headers' | 'timeoutMs' | 'givesMessages' | 'memory'>> & {
+  Partial<Pick<CallContext, 'headers' | 'timeoutMs' | 'givesMessages'>> & {
     /** An internal topic that this call may write to. Only the node itself sets it. */
     readonly internalTopic?: string;
   };
@@ -70,7 +70,7 @@ export class ProduceHandler {
     return this.#streams.size;
   }
 
-  get timers(): Timers {
+  get timers(): ServerTimers {
     return this.#parts.timers;
   }
 
@@ -112,7 +112,7 @@ export class ProduceHandler {
   /** LogService/ProduceStream: see produce-stream.ts. */
   produceStream(
     stream: MessageStream<v1.ProduceStreamRequest, v1.ProduceStreamResponse>,
-    context: WriteContext,
+    context: WriteContext & Pick<CallContext, 'memory'>,
     deduplicate?: Deduplicate,
   ): void {
     this.#admit();

@@ -46,7 +46,7 @@ export interface ProduceStreamParts {
   readonly ownsBuffers: boolean;
   /** The trace context of the call. */
   readonly traceparent?: string | undefined;
-  readonly memory?: StreamMemory | undefined;
+  readonly memory: StreamMemory;
   readonly onClose: () => void;
 }
 
@@ -121,7 +121,7 @@ export class ProduceStreamSession {
 
   async #submitPipelined(pipeline: RequestPipeline, message: v1.ProduceStreamRequest): Promise<void> {
     const { correlationId } = message;
-    const release = this.#parts.memory?.keepRequest();
+    const release = this.#parts.memory.keepRequest();
     this.#unanswered += 1;
     if (this.#unanswered >= MAX_PIPELINED_REQUESTS) this.#hold('requests');
     try {
@@ -141,7 +141,7 @@ export class ProduceStreamSession {
     const { intake, writer, ownsBuffers, traceparent } = this.#parts;
     const isSilent = request.acks === v1.Acks.NONE;
     this.#unanswered += 1;
-    const release = this.#parts.memory?.keepRequest();
+    const release = this.#parts.memory.keepRequest();
     const done = (response: v1.ProduceResponse): void => {
       release?.();
       this.#unanswered -= 1;

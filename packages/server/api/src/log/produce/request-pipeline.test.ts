@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { deferred, VirtualTime } from '@barnabas/common';
 import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
+import { UNMETERED } from '@barnabas/rpc';
 import type { MessageStream } from '@barnabas/rpc';
 import { produceOnce } from '../request-ids.js';
 import { ProduceHandler } from './produce-handler.js';
@@ -45,8 +46,9 @@ class Rig {
     });
     this.handler.produceStream(
       this.stream as unknown as Stream,
-      { caller: CALLER, peer: 'local' },
-      (request, produce) => produceOnce(request, { partitionsOf: this.partitionsOf, now: () => 0, produce }),
+      { caller: CALLER, peer: 'local', memory: UNMETERED },
+      (request, produce) =>
+        produceOnce(request, { partitionsOf: this.partitionsOf, now: () => 0, timers: new VirtualTime(), produce }),
     );
     this.listener?.onMessage(v1.ProduceStreamRequest.create({ enableRequestIds: true }));
     expect(this.responses.pop()).toMatchObject({ requestIdsEnabled: true });

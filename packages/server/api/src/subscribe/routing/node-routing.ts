@@ -5,20 +5,20 @@
 import { CONNECTION_OPTIONS } from '@barnabas/client';
 import { ClusterRouter, NodePool } from '@barnabas/client/internals';
 import type { ConnectionOptions } from '@barnabas/client';
-import type { Connector, Environment } from '@barnabas/rpc';
+import type { Connector, ServerEnvironment } from '@barnabas/rpc';
 import { FollowedView } from './metadata-log-view.js';
 import type { FollowedViewParts } from './metadata-log-view.js';
 
 export interface NodeRoutingParts extends FollowedViewParts {
   readonly connector: Connector;
-  readonly environment: Environment;
+  readonly environment: ServerEnvironment;
   readonly requestTimeoutMs: number;
 }
 
 export class NodeRouting {
   /** The cluster view, which publishes the followed metadata. */
   readonly view: FollowedView;
-  readonly router: ClusterRouter;
+  readonly router: ClusterRouter<ServerEnvironment>;
   readonly #pool: NodePool;
 
   constructor({ connector, environment, requestTimeoutMs, ...parts }: NodeRoutingParts) {

@@ -41,12 +41,12 @@ export class ShareRelay {
       onMessage: (message) => this.#fromClient(message),
       onEnd: () => this.#clientEnded(),
       onDrain: () => {
-        context.memory?.release(this.#upstreamBytes);
+        context.memory.release(this.#upstreamBytes);
         this.#upstreamBytes = 0;
         this.#coordinator?.resume();
       },
       onClose: () => {
-        if (context.memory?.isAborted === true) this.#leaveCleanly();
+        if (context.memory.isAborted) this.#leaveCleanly();
         this.#close();
       },
     });
@@ -71,7 +71,7 @@ export class ShareRelay {
     const records = response?.$case === 'records' ? Math.max(1, response.records.records.length) : 1;
     const expectedBytes = (this.client.bufferedBytes / records) * Math.max(0, this.#maxRecords - records);
     this.#upstreamBytes = Math.min(UPSTREAM_BYTES, Math.ceil(expectedBytes));
-    this.context.memory?.hold(this.#upstreamBytes);
+    this.context.memory.hold(this.#upstreamBytes);
   }
 
   #fromClient(message: v1.ShareConsumeRequest): void {

@@ -1,11 +1,12 @@
 /** Test nodes that serve Subscribe in front of an in-memory cluster, and their clients, in virtual time. */
+import type { ClusterRouter } from '@barnabas/client/internals';
 import { assert, noMetrics } from '@barnabas/common';
 import type { MetricOptions, Metrics } from '@barnabas/common';
 import { Harness, settle } from '@barnabas/client/testing';
 import type { HarnessOptions } from '@barnabas/client/testing';
 import { BarnabasError, BatchBuilder, v1 } from '@barnabas/protocol';
 import { rejectAll, service } from '@barnabas/rpc';
-import type { MessageStream } from '@barnabas/rpc';
+import type { MessageStream, ServerEnvironment } from '@barnabas/rpc';
 import { SubscribeMetrics, SubscribeService, ServedGroupService } from '../index.js';
 
 export const BUFFER_BYTES = 4 * 1024 * 1024;
@@ -90,7 +91,8 @@ export class Nodes {
 
   #serve(node: number): void {
     const subscribe = new SubscribeService({
-      router: this.harness.client.router,
+      // The harness has virtual time, which has a slicer and workers. Subscribe takes memory only through its calls.
+      router: this.harness.client.router as ClusterRouter<ServerEnvironment>,
       metrics: new SubscribeMetrics(this.#metrics(), 'gateway'),
       bufferBytes: BUFFER_BYTES,
       maxMessageBytes: 1024 * 1024,
