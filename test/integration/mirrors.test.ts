@@ -3,8 +3,9 @@
  * offsets, promotion, and failback.
  */
 import { readdirSync } from 'node:fs';
-import { readShareGroupState } from '@barnabas/client';
+import { checkPosition, readShareGroupState } from '@barnabas/client';
 import type { BarnabasClient } from '@barnabas/client';
+import { v1 } from '@barnabas/protocol';
 import { Nodes, readAll, until } from '../support/nodes';
 
 const CONFIG = {
@@ -119,6 +120,30 @@ test('consumer groups resume on a promoted mirror, and the old cluster then mirr
   expect((cut?.toOffset ?? 0) - (cut?.fromOffset ?? 0)).toBe(2);
 
   await west.admin().alterMirrors('to-east', 'promote');
+  // A position in the truncated records is invalid, although the topic has the same id and is long enough again.
+  const [{ topicId: westId = '', sourceTopicId: eastId = '' } = {}] = topics;
+  const [lineage] = await west.admin().describeLineages([{ topic: 'orders', partition: 0 }]);
+  const lost = { topicId: westId, version: 0, offset: cut?.toOffset ?? 0 };
+  expect(lineage && checkPosition(lineage, lost)).toEqual({ kind: 'diverged', offset: cut?.fromOffset });
+  expect(lineage && checkPosition(lineage, { topicId: eastId, version: 0, offset: 100 }).kind).toBe('valid');
+  const resumeInEast = async (offset: number) => {
+    const positions = { topicId: westId, partitions: [{ partition: 0, offset }] };
+    const request = v1.ConsumeRequest.create({ topic: 'orders', positions, maxRecords: 1 });
+    let first: number | undefined;
+    await east.router.callAnyNode(
+      (node, options) =>
+        new Promise<void>((resolve, reject) => {
+          const stream = node.client(v1.LogServiceDefinition).consume(request, options);
+          stream.handle({
+            onMessage: ({ records }) => void (first ??= records[0]?.offset),
+            onClose: (error) => (error === undefined ? resolve() : reject(error)),
+          });
+        }),
+    );
+    return first;
+  };
+  expect(await resumeInEast(20)).toBe(20);
+  await expect(resumeInEast(lost.offset)).rejects.toThrow(`Resume at offset ${cut?.fromOffset}`);
   await send(west, 'orders', ['home again']);
   const committedOnly = west.consumer({ isolationLevel: 'read_committed' });
   await committedOnly.assign([{ topic: 'orders', partition: 0, position: 'earliest' }]);

@@ -288,6 +288,7 @@ export class ReplicaNode {
       image: () => follower.image,
       controller,
       kafkaLink: this.options.kafkaLink,
+      topicDefaults: () => this.options.configs.topicConfig(''),
     });
   }
 

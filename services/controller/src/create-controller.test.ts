@@ -55,7 +55,7 @@ test('a new cluster gets an id, and metadata followers see its brokers and topic
   controller = await startController();
   const follower = await startFollower();
   expect(follower.image.clusterId).toMatch(/^[A-Za-z0-9_-]{22}$/);
-  expect(follower.image.features.get('metadata.version')).toBe(12);
+  expect(follower.image.features.get('metadata.version')).toBe(13);
   expect(follower.controllerId).toBe(1);
 
   await join(3);

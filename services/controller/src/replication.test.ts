@@ -144,7 +144,7 @@ test('starts and cancels a decommission, and does not unregister a broker that h
 test('describes, downgrades and upgrades feature levels', async () => {
   await start();
   const { features } = await controller.client.describeFeatures({});
-  expect(features[0]).toEqual({ name: 'metadata.version', level: 12, minSupported: 1, maxSupported: 12 });
+  expect(features[0]).toEqual({ name: 'metadata.version', level: 13, minSupported: 1, maxSupported: 13 });
   const update = (level: number, allowDowngrade: boolean) => {
     const updates = [{ name: 'metadata.version', level, allowDowngrade }];
     return controller.client.updateFeatures({ updates, validateOnly: false, timeoutMs: 0 });

@@ -5619,6 +5619,8 @@ type MirrorPartition struct {
 	// The leader epoch that started with that truncation, which distinguishes one truncation from another; -1 if never
 	// truncated.
 	CutLeaderEpoch *int32 `protobuf:"varint,5,opt,name=cut_leader_epoch,json=cutLeaderEpoch,proto3,oneof" json:"cut_leader_epoch,omitempty"`
+	// The log end offset at the promotion. Absent until the leader has recorded it, which requires metadata.version 13.
+	PromotedOffset *int64 `protobuf:"varint,6,opt,name=promoted_offset,json=promotedOffset,proto3,oneof" json:"promoted_offset,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -5684,6 +5686,13 @@ func (x *MirrorPartition) GetCutEndOffset() int64 {
 func (x *MirrorPartition) GetCutLeaderEpoch() int32 {
 	if x != nil && x.CutLeaderEpoch != nil {
 		return *x.CutLeaderEpoch
+	}
+	return 0
+}
+
+func (x *MirrorPartition) GetPromotedOffset() int64 {
+	if x != nil && x.PromotedOffset != nil {
+		return *x.PromotedOffset
 	}
 	return 0
 }
@@ -8300,15 +8309,17 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\x0e2\x18.barnabas.v1.MirrorStateR\x05state\x12<\n" +
 	"\n" +
 	"partitions\x18\x05 \x03(\v2\x1c.barnabas.v1.MirrorPartitionR\n" +
-	"partitions\"\x8d\x02\n" +
+	"partitions\"\xcf\x02\n" +
 	"\x0fMirrorPartition\x12=\n" +
 	"\rsource_epochs\x18\x01 \x03(\v2\x18.barnabas.v1.SourceEpochR\fsourceEpochs\x122\n" +
 	"\x15promoted_leader_epoch\x18\x02 \x01(\x05R\x13promotedLeaderEpoch\x12\x1d\n" +
 	"\n" +
 	"cut_offset\x18\x03 \x01(\x03R\tcutOffset\x12$\n" +
 	"\x0ecut_end_offset\x18\x04 \x01(\x03R\fcutEndOffset\x12-\n" +
-	"\x10cut_leader_epoch\x18\x05 \x01(\x05H\x00R\x0ecutLeaderEpoch\x88\x01\x01B\x13\n" +
-	"\x11_cut_leader_epoch\"S\n" +
+	"\x10cut_leader_epoch\x18\x05 \x01(\x05H\x00R\x0ecutLeaderEpoch\x88\x01\x01\x12,\n" +
+	"\x0fpromoted_offset\x18\x06 \x01(\x03H\x01R\x0epromotedOffset\x88\x01\x01B\x13\n" +
+	"\x11_cut_leader_epochB\x12\n" +
+	"\x10_promoted_offset\"S\n" +
 	"\vSourceEpoch\x12!\n" +
 	"\fleader_epoch\x18\x01 \x01(\x05R\vleaderEpoch\x12!\n" +
 	"\fstart_offset\x18\x02 \x01(\x03R\vstartOffset\"o\n" +

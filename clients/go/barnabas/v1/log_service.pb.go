@@ -1483,6 +1483,8 @@ type FetchResponse struct {
 	// The node has applied the subscription's `filter` to `batches`. Batches without a match are left out, except that
 	// the last one is sent without records. Absent without a filter, and from a node that has none.
 	Filtered *bool `protobuf:"varint,14,opt,name=filtered,proto3,oneof" json:"filtered,omitempty"`
+	// How far compaction has come in the replica. Absent if it was never compacted, and from earlier releases.
+	Compacted *CompactedOffsets `protobuf:"bytes,15,opt,name=compacted,proto3,oneof" json:"compacted,omitempty"`
 	// Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
 	// `barnabas-heartbeat-interval-ms`, 15,000 ms by default. Skip it. For a client that sent no such header it
 	// repeats the last reported state of an open subscription, without batches; otherwise it sets no other field.
@@ -1617,6 +1619,13 @@ func (x *FetchResponse) GetFiltered() bool {
 		return *x.Filtered
 	}
 	return false
+}
+
+func (x *FetchResponse) GetCompacted() *CompactedOffsets {
+	if x != nil {
+		return x.Compacted
+	}
+	return nil
 }
 
 func (x *FetchResponse) GetHeartbeat() bool {
@@ -2085,7 +2094,8 @@ type ConsumePositions struct {
 	// outside the log fails the call with OFFSET_OUT_OF_RANGE.
 	Partitions []*ConsumePosition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// The topic's id; always set in responses. If the topic has been deleted and created again, a request with the old id
-	// fails with INCONSISTENT_TOPIC_ID. Empty in a request: the topic that has the name now.
+	// fails with INCONSISTENT_TOPIC_ID. The id of a topic that this one mirrors or was restored from is accepted; a
+	// position beyond their common records is OFFSET_OUT_OF_RANGE. Empty in a request: the topic that has the name now.
 	TopicId string `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	// Where partitions without a position begin: those that could not be read yet, and those that are added later. Always
 	// set in responses; keep the last one. Absent in a request: the request's `start`.
@@ -3252,6 +3262,61 @@ func (x *ReadKeyResponse) GetError() *Error {
 	return nil
 }
 
+// The compacted part of a log. A reader that keeps a copy uses it to detect that it has missed a tombstone.
+type CompactedOffsets struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// No key has more than one record below this offset.
+	CompactedTo int64 `protobuf:"varint,1,opt,name=compacted_to,json=compactedTo,proto3" json:"compacted_to,omitempty"`
+	// Tombstones below this offset may have been removed.
+	TombstonesExpiredTo int64 `protobuf:"varint,2,opt,name=tombstones_expired_to,json=tombstonesExpiredTo,proto3" json:"tombstones_expired_to,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
+}
+
+func (x *CompactedOffsets) Reset() {
+	*x = CompactedOffsets{}
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactedOffsets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactedOffsets) ProtoMessage() {}
+
+func (x *CompactedOffsets) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_log_service_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactedOffsets.ProtoReflect.Descriptor instead.
+func (*CompactedOffsets) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_log_service_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *CompactedOffsets) GetCompactedTo() int64 {
+	if x != nil {
+		return x.CompactedTo
+	}
+	return 0
+}
+
+func (x *CompactedOffsets) GetTombstonesExpiredTo() int64 {
+	if x != nil {
+		return x.TombstonesExpiredTo
+	}
+	return 0
+}
+
 var File_barnabas_v1_log_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_log_service_proto_rawDesc = "" +
@@ -3386,7 +3451,7 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\b_readers\"M\n" +
 	"\fFetchReaders\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\rR\x05count\"\xc9\x05\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"\x99\x06\n" +
 	"\rFetchResponse\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\x12\x18\n" +
 	"\abatches\x18\x02 \x01(\fR\abatches\x12%\n" +
@@ -3403,12 +3468,15 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\x16preferred_read_replica\x18\v \x01(\x05H\x00R\x14preferredReadReplica\x88\x01\x01\x12-\n" +
 	"\x10throttle_time_ms\x18\f \x01(\x05H\x01R\x0ethrottleTimeMs\x88\x01\x01\x127\n" +
 	"\x04more\x18\r \x01(\v2\x1e.barnabas.v1.FetchResponseListH\x02R\x04more\x88\x01\x01\x12\x1f\n" +
-	"\bfiltered\x18\x0e \x01(\bH\x03R\bfiltered\x88\x01\x01\x12!\n" +
-	"\theartbeat\x18d \x01(\bH\x04R\theartbeat\x88\x01\x01B\x19\n" +
+	"\bfiltered\x18\x0e \x01(\bH\x03R\bfiltered\x88\x01\x01\x12@\n" +
+	"\tcompacted\x18\x0f \x01(\v2\x1d.barnabas.v1.CompactedOffsetsH\x04R\tcompacted\x88\x01\x01\x12!\n" +
+	"\theartbeat\x18d \x01(\bH\x05R\theartbeat\x88\x01\x01B\x19\n" +
 	"\x17_preferred_read_replicaB\x13\n" +
 	"\x11_throttle_time_msB\a\n" +
 	"\x05_moreB\v\n" +
 	"\t_filteredB\f\n" +
+	"\n" +
+	"_compactedB\f\n" +
 	"\n" +
 	"_heartbeat\"M\n" +
 	"\x11FetchResponseList\x128\n" +
@@ -3550,7 +3618,10 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"nextOffset\x12\x1d\n" +
 	"\n" +
 	"end_offset\x18\x04 \x01(\x03R\tendOffset\x12(\n" +
-	"\x05error\x18\x05 \x01(\v2\x12.barnabas.v1.ErrorR\x05error*J\n" +
+	"\x05error\x18\x05 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"i\n" +
+	"\x10CompactedOffsets\x12!\n" +
+	"\fcompacted_to\x18\x01 \x01(\x03R\vcompactedTo\x122\n" +
+	"\x15tombstones_expired_to\x18\x02 \x01(\x03R\x13tombstonesExpiredTo*J\n" +
 	"\x04Acks\x12\x14\n" +
 	"\x10ACKS_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bACKS_ALL\x10\x01\x12\x0f\n" +
@@ -3581,7 +3652,7 @@ func file_barnabas_v1_log_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_log_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_barnabas_v1_log_service_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_barnabas_v1_log_service_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_barnabas_v1_log_service_proto_goTypes = []any{
 	(Acks)(0),                      // 0: barnabas.v1.Acks
 	(*ProduceRequest)(nil),         // 1: barnabas.v1.ProduceRequest
@@ -3620,11 +3691,12 @@ var file_barnabas_v1_log_service_proto_goTypes = []any{
 	(*DeleteRecordsResult)(nil),    // 34: barnabas.v1.DeleteRecordsResult
 	(*ReadKeyRequest)(nil),         // 35: barnabas.v1.ReadKeyRequest
 	(*ReadKeyResponse)(nil),        // 36: barnabas.v1.ReadKeyResponse
-	(*Record)(nil),                 // 37: barnabas.v1.Record
-	(*Error)(nil),                  // 38: barnabas.v1.Error
-	(IsolationLevel)(0),            // 39: barnabas.v1.IsolationLevel
-	(*RecordFilter)(nil),           // 40: barnabas.v1.RecordFilter
-	(*ConsumedRecord)(nil),         // 41: barnabas.v1.ConsumedRecord
+	(*CompactedOffsets)(nil),       // 37: barnabas.v1.CompactedOffsets
+	(*Record)(nil),                 // 38: barnabas.v1.Record
+	(*Error)(nil),                  // 39: barnabas.v1.Error
+	(IsolationLevel)(0),            // 40: barnabas.v1.IsolationLevel
+	(*RecordFilter)(nil),           // 41: barnabas.v1.RecordFilter
+	(*ConsumedRecord)(nil),         // 42: barnabas.v1.ConsumedRecord
 }
 var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	0,  // 0: barnabas.v1.ProduceRequest.acks:type_name -> barnabas.v1.Acks
@@ -3634,63 +3706,64 @@ var file_barnabas_v1_log_service_proto_depIdxs = []int32{
 	4,  // 4: barnabas.v1.ProduceEntry.conditional:type_name -> barnabas.v1.ConditionalAppend
 	6,  // 5: barnabas.v1.ConditionalAppend.records:type_name -> barnabas.v1.RecordList
 	5,  // 6: barnabas.v1.ConditionalAppend.keys:type_name -> barnabas.v1.ExpectedKey
-	37, // 7: barnabas.v1.RecordList.records:type_name -> barnabas.v1.Record
+	38, // 7: barnabas.v1.RecordList.records:type_name -> barnabas.v1.Record
 	8,  // 8: barnabas.v1.ProduceResponse.results:type_name -> barnabas.v1.ProduceResult
-	38, // 9: barnabas.v1.ProduceResult.error:type_name -> barnabas.v1.Error
+	39, // 9: barnabas.v1.ProduceResult.error:type_name -> barnabas.v1.Error
 	1,  // 10: barnabas.v1.ProduceStreamRequest.request:type_name -> barnabas.v1.ProduceRequest
 	7,  // 11: barnabas.v1.ProduceStreamResponse.response:type_name -> barnabas.v1.ProduceResponse
-	38, // 12: barnabas.v1.ProduceStreamResponse.error:type_name -> barnabas.v1.Error
+	39, // 12: barnabas.v1.ProduceStreamResponse.error:type_name -> barnabas.v1.Error
 	12, // 13: barnabas.v1.FetchRequest.subscribe:type_name -> barnabas.v1.FetchSubscribe
 	13, // 14: barnabas.v1.FetchRequest.unsubscribe:type_name -> barnabas.v1.FetchUnsubscribe
 	14, // 15: barnabas.v1.FetchRequest.credit:type_name -> barnabas.v1.FetchCredit
-	39, // 16: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	40, // 17: barnabas.v1.FetchSubscribe.filter:type_name -> barnabas.v1.RecordFilter
+	40, // 16: barnabas.v1.FetchSubscribe.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	41, // 17: barnabas.v1.FetchSubscribe.filter:type_name -> barnabas.v1.RecordFilter
 	15, // 18: barnabas.v1.FetchCredit.readers:type_name -> barnabas.v1.FetchReaders
-	38, // 19: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
+	39, // 19: barnabas.v1.FetchResponse.error:type_name -> barnabas.v1.Error
 	18, // 20: barnabas.v1.FetchResponse.diverging:type_name -> barnabas.v1.DivergingLog
 	17, // 21: barnabas.v1.FetchResponse.more:type_name -> barnabas.v1.FetchResponseList
-	16, // 22: barnabas.v1.FetchResponseList.responses:type_name -> barnabas.v1.FetchResponse
-	19, // 23: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
-	39, // 24: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	22, // 25: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
-	40, // 26: barnabas.v1.ConsumeRequest.filter:type_name -> barnabas.v1.RecordFilter
-	41, // 27: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	24, // 28: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
-	22, // 29: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
-	23, // 30: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
-	19, // 31: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
-	38, // 32: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
-	26, // 33: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
-	39, // 34: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	28, // 35: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
-	38, // 36: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
-	32, // 37: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
-	34, // 38: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
-	38, // 39: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
-	39, // 40: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	41, // 41: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
-	38, // 42: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
-	1,  // 43: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
-	9,  // 44: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
-	11, // 45: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
-	20, // 46: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
-	25, // 47: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
-	29, // 48: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
-	31, // 49: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
-	35, // 50: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
-	7,  // 51: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
-	10, // 52: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
-	16, // 53: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
-	21, // 54: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
-	27, // 55: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
-	30, // 56: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
-	33, // 57: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
-	36, // 58: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
-	51, // [51:59] is the sub-list for method output_type
-	43, // [43:51] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	37, // 22: barnabas.v1.FetchResponse.compacted:type_name -> barnabas.v1.CompactedOffsets
+	16, // 23: barnabas.v1.FetchResponseList.responses:type_name -> barnabas.v1.FetchResponse
+	19, // 24: barnabas.v1.ConsumeRequest.start:type_name -> barnabas.v1.StartPosition
+	40, // 25: barnabas.v1.ConsumeRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	22, // 26: barnabas.v1.ConsumeRequest.positions:type_name -> barnabas.v1.ConsumePositions
+	41, // 27: barnabas.v1.ConsumeRequest.filter:type_name -> barnabas.v1.RecordFilter
+	42, // 28: barnabas.v1.ConsumeResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	24, // 29: barnabas.v1.ConsumeResponse.partitions:type_name -> barnabas.v1.ConsumedPartition
+	22, // 30: barnabas.v1.ConsumeResponse.positions:type_name -> barnabas.v1.ConsumePositions
+	23, // 31: barnabas.v1.ConsumePositions.partitions:type_name -> barnabas.v1.ConsumePosition
+	19, // 32: barnabas.v1.ConsumePositions.default_start:type_name -> barnabas.v1.StartPosition
+	39, // 33: barnabas.v1.ConsumedPartition.error:type_name -> barnabas.v1.Error
+	26, // 34: barnabas.v1.ListOffsetsRequest.entries:type_name -> barnabas.v1.ListOffsetsEntry
+	40, // 35: barnabas.v1.ListOffsetsRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	28, // 36: barnabas.v1.ListOffsetsResponse.results:type_name -> barnabas.v1.ListOffsetsResult
+	39, // 37: barnabas.v1.ListOffsetsResult.error:type_name -> barnabas.v1.Error
+	32, // 38: barnabas.v1.DeleteRecordsRequest.entries:type_name -> barnabas.v1.DeleteRecordsEntry
+	34, // 39: barnabas.v1.DeleteRecordsResponse.results:type_name -> barnabas.v1.DeleteRecordsResult
+	39, // 40: barnabas.v1.DeleteRecordsResult.error:type_name -> barnabas.v1.Error
+	40, // 41: barnabas.v1.ReadKeyRequest.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	42, // 42: barnabas.v1.ReadKeyResponse.records:type_name -> barnabas.v1.ConsumedRecord
+	39, // 43: barnabas.v1.ReadKeyResponse.error:type_name -> barnabas.v1.Error
+	1,  // 44: barnabas.v1.LogService.Produce:input_type -> barnabas.v1.ProduceRequest
+	9,  // 45: barnabas.v1.LogService.ProduceStream:input_type -> barnabas.v1.ProduceStreamRequest
+	11, // 46: barnabas.v1.LogService.Fetch:input_type -> barnabas.v1.FetchRequest
+	20, // 47: barnabas.v1.LogService.Consume:input_type -> barnabas.v1.ConsumeRequest
+	25, // 48: barnabas.v1.LogService.ListOffsets:input_type -> barnabas.v1.ListOffsetsRequest
+	29, // 49: barnabas.v1.LogService.InitProducerId:input_type -> barnabas.v1.InitProducerIdRequest
+	31, // 50: barnabas.v1.LogService.DeleteRecords:input_type -> barnabas.v1.DeleteRecordsRequest
+	35, // 51: barnabas.v1.LogService.ReadKey:input_type -> barnabas.v1.ReadKeyRequest
+	7,  // 52: barnabas.v1.LogService.Produce:output_type -> barnabas.v1.ProduceResponse
+	10, // 53: barnabas.v1.LogService.ProduceStream:output_type -> barnabas.v1.ProduceStreamResponse
+	16, // 54: barnabas.v1.LogService.Fetch:output_type -> barnabas.v1.FetchResponse
+	21, // 55: barnabas.v1.LogService.Consume:output_type -> barnabas.v1.ConsumeResponse
+	27, // 56: barnabas.v1.LogService.ListOffsets:output_type -> barnabas.v1.ListOffsetsResponse
+	30, // 57: barnabas.v1.LogService.InitProducerId:output_type -> barnabas.v1.InitProducerIdResponse
+	33, // 58: barnabas.v1.LogService.DeleteRecords:output_type -> barnabas.v1.DeleteRecordsResponse
+	36, // 59: barnabas.v1.LogService.ReadKey:output_type -> barnabas.v1.ReadKeyResponse
+	52, // [52:60] is the sub-list for method output_type
+	44, // [44:52] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_log_service_proto_init() }
@@ -3749,7 +3822,7 @@ func file_barnabas_v1_log_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_log_service_proto_rawDesc), len(file_barnabas_v1_log_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

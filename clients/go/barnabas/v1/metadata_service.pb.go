@@ -236,7 +236,10 @@ type Partition struct {
 	PartitionEpoch int32 `protobuf:"varint,9,opt,name=partition_epoch,json=partitionEpoch,proto3" json:"partition_epoch,omitempty"`
 	// In-sync replicas that have lost records which no other replica is known to have. The leader rejects all requests
 	// until ElectLeaders with UNCLEAN accepts the loss.
-	LostReplicas  []*LostReplica `protobuf:"bytes,10,rep,name=lost_replicas,json=lostReplicas,proto3" json:"lost_replicas,omitempty"`
+	LostReplicas []*LostReplica `protobuf:"bytes,10,rep,name=lost_replicas,json=lostReplicas,proto3" json:"lost_replicas,omitempty"`
+	// The logs that this partition continues. Absent if the topic was never a mirror and was not restored from a backup,
+	// and from earlier releases.
+	Lineage       *PartitionLineage `protobuf:"bytes,11,opt,name=lineage,proto3,oneof" json:"lineage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -341,6 +344,171 @@ func (x *Partition) GetLostReplicas() []*LostReplica {
 	return nil
 }
 
+func (x *Partition) GetLineage() *PartitionLineage {
+	if x != nil {
+		return x.Lineage
+	}
+	return nil
+}
+
+// The logs whose records a partition has at the same offsets. A position that was taken in one of them is valid here.
+type PartitionLineage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Increases when the partition is truncated to match its source; 0 if it never was. Store it with a position, next to
+	// the topic id.
+	Version int32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	// The partition's source, the logs that the source continues, and earlier versions of the partition itself.
+	Ancestors []*AncestorLog `protobuf:"bytes,2,rep,name=ancestors,proto3" json:"ancestors,omitempty"`
+	// The topic is a mirror that has not been promoted, so it may not have all records of its ancestors yet.
+	IsMirror bool `protobuf:"varint,3,opt,name=is_mirror,json=isMirror,proto3" json:"is_mirror,omitempty"`
+	// Set while the offset of the promotion is not recorded. No ancestor then extends beyond the end of the leader epoch
+	// before this one, which ListOffsets returns for `end_of_epoch`.
+	PromotedLeaderEpoch *int32 `protobuf:"varint,4,opt,name=promoted_leader_epoch,json=promotedLeaderEpoch,proto3,oneof" json:"promoted_leader_epoch,omitempty"`
+	// With `promoted_leader_epoch`: the leader is about to record the offset, as it does from metadata.version 13 on.
+	IsRecording   *bool `protobuf:"varint,5,opt,name=is_recording,json=isRecording,proto3,oneof" json:"is_recording,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartitionLineage) Reset() {
+	*x = PartitionLineage{}
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartitionLineage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartitionLineage) ProtoMessage() {}
+
+func (x *PartitionLineage) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartitionLineage.ProtoReflect.Descriptor instead.
+func (*PartitionLineage) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *PartitionLineage) GetVersion() int32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *PartitionLineage) GetAncestors() []*AncestorLog {
+	if x != nil {
+		return x.Ancestors
+	}
+	return nil
+}
+
+func (x *PartitionLineage) GetIsMirror() bool {
+	if x != nil {
+		return x.IsMirror
+	}
+	return false
+}
+
+func (x *PartitionLineage) GetPromotedLeaderEpoch() int32 {
+	if x != nil && x.PromotedLeaderEpoch != nil {
+		return *x.PromotedLeaderEpoch
+	}
+	return 0
+}
+
+func (x *PartitionLineage) GetIsRecording() bool {
+	if x != nil && x.IsRecording != nil {
+		return *x.IsRecording
+	}
+	return false
+}
+
+// A log that a partition continues.
+type AncestorLog struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of its topic, which may be in another cluster.
+	TopicId string `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// Its last lineage version to which this entry applies.
+	Version int32 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// The first offset at which the two logs may differ; absent while the partition follows the ancestor.
+	EndOffset *int64 `protobuf:"varint,3,opt,name=end_offset,json=endOffset,proto3,oneof" json:"end_offset,omitempty"`
+	// Transactions with records below this offset have the same outcome in both logs; absent while the partition follows
+	// the ancestor, and 0 if unknown.
+	StableOffset  *int64 `protobuf:"varint,4,opt,name=stable_offset,json=stableOffset,proto3,oneof" json:"stable_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AncestorLog) Reset() {
+	*x = AncestorLog{}
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AncestorLog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AncestorLog) ProtoMessage() {}
+
+func (x *AncestorLog) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AncestorLog.ProtoReflect.Descriptor instead.
+func (*AncestorLog) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AncestorLog) GetTopicId() string {
+	if x != nil {
+		return x.TopicId
+	}
+	return ""
+}
+
+func (x *AncestorLog) GetVersion() int32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *AncestorLog) GetEndOffset() int64 {
+	if x != nil && x.EndOffset != nil {
+		return *x.EndOffset
+	}
+	return 0
+}
+
+func (x *AncestorLog) GetStableOffset() int64 {
+	if x != nil && x.StableOffset != nil {
+		return *x.StableOffset
+	}
+	return 0
+}
+
 // A replica that has lost records.
 type LostReplica struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -356,7 +524,7 @@ type LostReplica struct {
 
 func (x *LostReplica) Reset() {
 	*x = LostReplica{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +536,7 @@ func (x *LostReplica) String() string {
 func (*LostReplica) ProtoMessage() {}
 
 func (x *LostReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +549,7 @@ func (x *LostReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostReplica.ProtoReflect.Descriptor instead.
 func (*LostReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{3}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LostReplica) GetBrokerId() int32 {
@@ -420,7 +588,7 @@ type GetMetadataRequest struct {
 
 func (x *GetMetadataRequest) Reset() {
 	*x = GetMetadataRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +600,7 @@ func (x *GetMetadataRequest) String() string {
 func (*GetMetadataRequest) ProtoMessage() {}
 
 func (x *GetMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +613,7 @@ func (x *GetMetadataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetadataRequest.ProtoReflect.Descriptor instead.
 func (*GetMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{4}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetMetadataRequest) GetTopics() []string {
@@ -491,7 +659,7 @@ type GetMetadataResponse struct {
 
 func (x *GetMetadataResponse) Reset() {
 	*x = GetMetadataResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -503,7 +671,7 @@ func (x *GetMetadataResponse) String() string {
 func (*GetMetadataResponse) ProtoMessage() {}
 
 func (x *GetMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -516,7 +684,7 @@ func (x *GetMetadataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetadataResponse.ProtoReflect.Descriptor instead.
 func (*GetMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{5}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetMetadataResponse) GetClusterId() string {
@@ -572,7 +740,7 @@ type WatchMetadataRequest struct {
 
 func (x *WatchMetadataRequest) Reset() {
 	*x = WatchMetadataRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +752,7 @@ func (x *WatchMetadataRequest) String() string {
 func (*WatchMetadataRequest) ProtoMessage() {}
 
 func (x *WatchMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +765,7 @@ func (x *WatchMetadataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchMetadataRequest.ProtoReflect.Descriptor instead.
 func (*WatchMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{6}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WatchMetadataRequest) GetTopics() []string {
@@ -637,7 +805,7 @@ type WatchMetadataResponse struct {
 
 func (x *WatchMetadataResponse) Reset() {
 	*x = WatchMetadataResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -649,7 +817,7 @@ func (x *WatchMetadataResponse) String() string {
 func (*WatchMetadataResponse) ProtoMessage() {}
 
 func (x *WatchMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -662,7 +830,7 @@ func (x *WatchMetadataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchMetadataResponse.ProtoReflect.Descriptor instead.
 func (*WatchMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{7}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WatchMetadataResponse) GetFull() bool {
@@ -737,7 +905,7 @@ type DescribeClusterRequest struct {
 
 func (x *DescribeClusterRequest) Reset() {
 	*x = DescribeClusterRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -749,7 +917,7 @@ func (x *DescribeClusterRequest) String() string {
 func (*DescribeClusterRequest) ProtoMessage() {}
 
 func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -762,7 +930,7 @@ func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{8}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{10}
 }
 
 // The cluster.
@@ -786,7 +954,7 @@ type DescribeClusterResponse struct {
 
 func (x *DescribeClusterResponse) Reset() {
 	*x = DescribeClusterResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +966,7 @@ func (x *DescribeClusterResponse) String() string {
 func (*DescribeClusterResponse) ProtoMessage() {}
 
 func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +979,7 @@ func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{9}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DescribeClusterResponse) GetClusterId() string {
@@ -867,7 +1035,7 @@ type MetadataHistory struct {
 
 func (x *MetadataHistory) Reset() {
 	*x = MetadataHistory{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +1047,7 @@ func (x *MetadataHistory) String() string {
 func (*MetadataHistory) ProtoMessage() {}
 
 func (x *MetadataHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +1060,7 @@ func (x *MetadataHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataHistory.ProtoReflect.Descriptor instead.
 func (*MetadataHistory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{10}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MetadataHistory) GetBranches() []*HistoryBranch {
@@ -915,7 +1083,7 @@ type HistoryBranch struct {
 
 func (x *HistoryBranch) Reset() {
 	*x = HistoryBranch{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -927,7 +1095,7 @@ func (x *HistoryBranch) String() string {
 func (*HistoryBranch) ProtoMessage() {}
 
 func (x *HistoryBranch) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -940,7 +1108,7 @@ func (x *HistoryBranch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryBranch.ProtoReflect.Descriptor instead.
 func (*HistoryBranch) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{11}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *HistoryBranch) GetId() string {
@@ -972,7 +1140,7 @@ type ControllerNode struct {
 
 func (x *ControllerNode) Reset() {
 	*x = ControllerNode{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -984,7 +1152,7 @@ func (x *ControllerNode) String() string {
 func (*ControllerNode) ProtoMessage() {}
 
 func (x *ControllerNode) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -997,7 +1165,7 @@ func (x *ControllerNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerNode.ProtoReflect.Descriptor instead.
 func (*ControllerNode) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{12}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ControllerNode) GetId() int32 {
@@ -1044,7 +1212,7 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2\x16.barnabas.v1.PartitionR\n" +
 	"partitions\x12(\n" +
-	"\x05error\x18\x05 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x8a\x03\n" +
+	"\x05error\x18\x05 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xd4\x03\n" +
 	"\tPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\x05R\x06leader\x12!\n" +
@@ -1056,7 +1224,26 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\x11removing_replicas\x18\b \x03(\x05R\x10removingReplicas\x12'\n" +
 	"\x0fpartition_epoch\x18\t \x01(\x05R\x0epartitionEpoch\x12=\n" +
 	"\rlost_replicas\x18\n" +
-	" \x03(\v2\x18.barnabas.v1.LostReplicaR\flostReplicas\"h\n" +
+	" \x03(\v2\x18.barnabas.v1.LostReplicaR\flostReplicas\x12<\n" +
+	"\alineage\x18\v \x01(\v2\x1d.barnabas.v1.PartitionLineageH\x00R\alineage\x88\x01\x01B\n" +
+	"\n" +
+	"\b_lineage\"\x8d\x02\n" +
+	"\x10PartitionLineage\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x05R\aversion\x126\n" +
+	"\tancestors\x18\x02 \x03(\v2\x18.barnabas.v1.AncestorLogR\tancestors\x12\x1b\n" +
+	"\tis_mirror\x18\x03 \x01(\bR\bisMirror\x127\n" +
+	"\x15promoted_leader_epoch\x18\x04 \x01(\x05H\x00R\x13promotedLeaderEpoch\x88\x01\x01\x12&\n" +
+	"\fis_recording\x18\x05 \x01(\bH\x01R\visRecording\x88\x01\x01B\x18\n" +
+	"\x16_promoted_leader_epochB\x0f\n" +
+	"\r_is_recording\"\xb1\x01\n" +
+	"\vAncestorLog\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\tR\atopicId\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x05R\aversion\x12\"\n" +
+	"\n" +
+	"end_offset\x18\x03 \x01(\x03H\x00R\tendOffset\x88\x01\x01\x12(\n" +
+	"\rstable_offset\x18\x04 \x01(\x03H\x01R\fstableOffset\x88\x01\x01B\r\n" +
+	"\v_end_offsetB\x10\n" +
+	"\x0e_stable_offset\"h\n" +
 	"\vLostReplica\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x1f\n" +
 	"\vfrom_offset\x18\x02 \x01(\x03R\n" +
@@ -1129,46 +1316,50 @@ func file_barnabas_v1_metadata_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_metadata_service_proto_rawDescData
 }
 
-var file_barnabas_v1_metadata_service_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_barnabas_v1_metadata_service_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_barnabas_v1_metadata_service_proto_goTypes = []any{
 	(*Broker)(nil),                  // 0: barnabas.v1.Broker
 	(*Topic)(nil),                   // 1: barnabas.v1.Topic
 	(*Partition)(nil),               // 2: barnabas.v1.Partition
-	(*LostReplica)(nil),             // 3: barnabas.v1.LostReplica
-	(*GetMetadataRequest)(nil),      // 4: barnabas.v1.GetMetadataRequest
-	(*GetMetadataResponse)(nil),     // 5: barnabas.v1.GetMetadataResponse
-	(*WatchMetadataRequest)(nil),    // 6: barnabas.v1.WatchMetadataRequest
-	(*WatchMetadataResponse)(nil),   // 7: barnabas.v1.WatchMetadataResponse
-	(*DescribeClusterRequest)(nil),  // 8: barnabas.v1.DescribeClusterRequest
-	(*DescribeClusterResponse)(nil), // 9: barnabas.v1.DescribeClusterResponse
-	(*MetadataHistory)(nil),         // 10: barnabas.v1.MetadataHistory
-	(*HistoryBranch)(nil),           // 11: barnabas.v1.HistoryBranch
-	(*ControllerNode)(nil),          // 12: barnabas.v1.ControllerNode
-	(*Error)(nil),                   // 13: barnabas.v1.Error
+	(*PartitionLineage)(nil),        // 3: barnabas.v1.PartitionLineage
+	(*AncestorLog)(nil),             // 4: barnabas.v1.AncestorLog
+	(*LostReplica)(nil),             // 5: barnabas.v1.LostReplica
+	(*GetMetadataRequest)(nil),      // 6: barnabas.v1.GetMetadataRequest
+	(*GetMetadataResponse)(nil),     // 7: barnabas.v1.GetMetadataResponse
+	(*WatchMetadataRequest)(nil),    // 8: barnabas.v1.WatchMetadataRequest
+	(*WatchMetadataResponse)(nil),   // 9: barnabas.v1.WatchMetadataResponse
+	(*DescribeClusterRequest)(nil),  // 10: barnabas.v1.DescribeClusterRequest
+	(*DescribeClusterResponse)(nil), // 11: barnabas.v1.DescribeClusterResponse
+	(*MetadataHistory)(nil),         // 12: barnabas.v1.MetadataHistory
+	(*HistoryBranch)(nil),           // 13: barnabas.v1.HistoryBranch
+	(*ControllerNode)(nil),          // 14: barnabas.v1.ControllerNode
+	(*Error)(nil),                   // 15: barnabas.v1.Error
 }
 var file_barnabas_v1_metadata_service_proto_depIdxs = []int32{
 	2,  // 0: barnabas.v1.Topic.partitions:type_name -> barnabas.v1.Partition
-	13, // 1: barnabas.v1.Topic.error:type_name -> barnabas.v1.Error
-	3,  // 2: barnabas.v1.Partition.lost_replicas:type_name -> barnabas.v1.LostReplica
-	0,  // 3: barnabas.v1.GetMetadataResponse.brokers:type_name -> barnabas.v1.Broker
-	1,  // 4: barnabas.v1.GetMetadataResponse.topics:type_name -> barnabas.v1.Topic
-	0,  // 5: barnabas.v1.WatchMetadataResponse.brokers:type_name -> barnabas.v1.Broker
-	1,  // 6: barnabas.v1.WatchMetadataResponse.topics:type_name -> barnabas.v1.Topic
-	0,  // 7: barnabas.v1.DescribeClusterResponse.brokers:type_name -> barnabas.v1.Broker
-	12, // 8: barnabas.v1.DescribeClusterResponse.controllers:type_name -> barnabas.v1.ControllerNode
-	10, // 9: barnabas.v1.DescribeClusterResponse.history:type_name -> barnabas.v1.MetadataHistory
-	11, // 10: barnabas.v1.MetadataHistory.branches:type_name -> barnabas.v1.HistoryBranch
-	4,  // 11: barnabas.v1.MetadataService.GetMetadata:input_type -> barnabas.v1.GetMetadataRequest
-	6,  // 12: barnabas.v1.MetadataService.WatchMetadata:input_type -> barnabas.v1.WatchMetadataRequest
-	8,  // 13: barnabas.v1.MetadataService.DescribeCluster:input_type -> barnabas.v1.DescribeClusterRequest
-	5,  // 14: barnabas.v1.MetadataService.GetMetadata:output_type -> barnabas.v1.GetMetadataResponse
-	7,  // 15: barnabas.v1.MetadataService.WatchMetadata:output_type -> barnabas.v1.WatchMetadataResponse
-	9,  // 16: barnabas.v1.MetadataService.DescribeCluster:output_type -> barnabas.v1.DescribeClusterResponse
-	14, // [14:17] is the sub-list for method output_type
-	11, // [11:14] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	15, // 1: barnabas.v1.Topic.error:type_name -> barnabas.v1.Error
+	5,  // 2: barnabas.v1.Partition.lost_replicas:type_name -> barnabas.v1.LostReplica
+	3,  // 3: barnabas.v1.Partition.lineage:type_name -> barnabas.v1.PartitionLineage
+	4,  // 4: barnabas.v1.PartitionLineage.ancestors:type_name -> barnabas.v1.AncestorLog
+	0,  // 5: barnabas.v1.GetMetadataResponse.brokers:type_name -> barnabas.v1.Broker
+	1,  // 6: barnabas.v1.GetMetadataResponse.topics:type_name -> barnabas.v1.Topic
+	0,  // 7: barnabas.v1.WatchMetadataResponse.brokers:type_name -> barnabas.v1.Broker
+	1,  // 8: barnabas.v1.WatchMetadataResponse.topics:type_name -> barnabas.v1.Topic
+	0,  // 9: barnabas.v1.DescribeClusterResponse.brokers:type_name -> barnabas.v1.Broker
+	14, // 10: barnabas.v1.DescribeClusterResponse.controllers:type_name -> barnabas.v1.ControllerNode
+	12, // 11: barnabas.v1.DescribeClusterResponse.history:type_name -> barnabas.v1.MetadataHistory
+	13, // 12: barnabas.v1.MetadataHistory.branches:type_name -> barnabas.v1.HistoryBranch
+	6,  // 13: barnabas.v1.MetadataService.GetMetadata:input_type -> barnabas.v1.GetMetadataRequest
+	8,  // 14: barnabas.v1.MetadataService.WatchMetadata:input_type -> barnabas.v1.WatchMetadataRequest
+	10, // 15: barnabas.v1.MetadataService.DescribeCluster:input_type -> barnabas.v1.DescribeClusterRequest
+	7,  // 16: barnabas.v1.MetadataService.GetMetadata:output_type -> barnabas.v1.GetMetadataResponse
+	9,  // 17: barnabas.v1.MetadataService.WatchMetadata:output_type -> barnabas.v1.WatchMetadataResponse
+	11, // 18: barnabas.v1.MetadataService.DescribeCluster:output_type -> barnabas.v1.DescribeClusterResponse
+	16, // [16:19] is the sub-list for method output_type
+	13, // [13:16] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_metadata_service_proto_init() }
@@ -1178,16 +1369,19 @@ func file_barnabas_v1_metadata_service_proto_init() {
 	}
 	file_barnabas_v1_error_proto_init()
 	file_barnabas_v1_metadata_service_proto_msgTypes[0].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[2].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[3].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[4].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[7].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[9].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_metadata_service_proto_rawDesc), len(file_barnabas_v1_metadata_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

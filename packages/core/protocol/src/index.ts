@@ -21,6 +21,8 @@ export * from './otlp-metrics.js';
 export * from './exact-number.js';
 export * from './json-text.js';
 export * from './offset-reset.js';
+export * from './lineage.js';
+export * from './restore-link-name.js';
 export * from './consumer-protocol.js';
 export * from './record-json.js';
 export * from './request-producer-ids.js';

@@ -11,6 +11,15 @@ import type { CreateInternalTopicRequest, CreateInternalTopicResponse } from './
  */
 export const SCHEMAS_TOPIC = '_schemas';
 
+/** The topics in which the schema registry, SQL and, by default, Connect keep their state. */
+export const STATE_TOPICS: ReadonlySet<string> = new Set([
+  SCHEMAS_TOPIC,
+  '_sql',
+  'connect-configs',
+  'connect-offsets',
+  'connect-status',
+]);
+
 /** The replication of the audit, schema and SQL topics. Both values are lower while the cluster has too few brokers. */
 export const SHARED_TOPIC_REPLICATION = { replicationFactor: 3, minInSyncReplicas: 2 } as const;
 

@@ -110,7 +110,10 @@ test('a link to a Kafka cluster exposes its topics, configurations and committed
     ['orders', topics[1]?.topicId, 1, 11],
   ]);
   const [settings] = await admin.describeConfigs([{ type: 'topic', name: 'table' }]);
-  expect(settings?.entries.map(({ key, value }) => `${key}=${value}`).sort()).toEqual([
+  const settingsFrom = (wanted: string) =>
+    settings?.entries.filter(({ source }) => source === wanted).map(({ key, value }) => `${key}=${value}`);
+  expect(settingsFrom('DEFAULT_CONFIG')).toContain('retention.ms=604800000');
+  expect(settingsFrom('DYNAMIC_TOPIC_CONFIG')?.sort()).toEqual([
     'cleanup.policy=compact',
     'min.cleanable.dirty.ratio=0.01',
     'segment.ms=1000',

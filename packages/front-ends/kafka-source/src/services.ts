@@ -27,6 +27,8 @@ export const KAFKA_ADDRESS = { host: 'kafka.link', port: 9092 };
 
 /** Keys that a mirror cannot copy, because they control where Kafka stores files or require tiered storage. */
 const NOT_COPIED = /^(remote\.|local\.retention\.)/;
+/** A mirror needs these even if the topic inherits them, because this cluster's defaults may keep less. */
+const RETENTION_KEYS = /^(?:cleanup\.policy|retention\.(?:ms|bytes)|delete\.retention\.ms|min\.compaction\.lag\.ms)$/;
 const SECURITY_DISABLED = 54;
 const UNKNOWN_TOPIC = 3;
 const TOPIC_RESOURCE = 2;
@@ -193,11 +195,16 @@ async function describeTopics(
       };
     }
     const copied = result.configs.filter(
-      ({ name, configSource }) => configSource === SET_ON_THE_TOPIC && knownKeys.has(name) && !NOT_COPIED.test(name),
+      ({ name, configSource }) =>
+        (configSource === SET_ON_THE_TOPIC || RETENTION_KEYS.test(name)) &&
+        knownKeys.has(name) &&
+        !NOT_COPIED.test(name),
     );
-    const entries = copied.map(({ name, value }) =>
-      v1.ConfigEntry.create({ key: name, value: value ?? '', source: v1.ConfigSource.DYNAMIC_TOPIC_CONFIG }),
-    );
+    const entries = copied.map(({ name, value, configSource }) => {
+      const { DYNAMIC_TOPIC_CONFIG, DEFAULT_CONFIG } = v1.ConfigSource;
+      const source = configSource === SET_ON_THE_TOPIC ? DYNAMIC_TOPIC_CONFIG : DEFAULT_CONFIG;
+      return v1.ConfigEntry.create({ key: name, value: value ?? '', source });
+    });
     return { resource, entries, error: undefined };
   });
 }

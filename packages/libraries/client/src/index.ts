@@ -100,6 +100,8 @@ export type { BrokerLogDirs, LogDir, LogDirReplica, ReplicaLogDir, StalledCleanu
 export type { ClientMemory, ProcessMemory } from './admin/memory.js';
 export { listStalledCleanups } from './admin/stalled-cleanup.js';
 export type * from './admin/mirror-admin.js';
+export { checkPosition } from '@barnabas/protocol';
+export type { AncestorLog, Lineage, PositionCheck, StoredPosition } from '@barnabas/protocol';
 export { PartialFailureError } from './admin/partial-failure.js';
 
 export { TRANSACTION_STATES, TransactionAdmin } from './transactions/transaction-admin.js';

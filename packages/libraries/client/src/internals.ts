@@ -60,5 +60,6 @@ export { MAX_UNCOUNTED_OFFSETS, countPassedRecords, countQuery, recordsFound } f
 export type { CountedRange } from './consumer/record-counts.js';
 export { readAuditEvents } from './admin/audit-events.js';
 export type { AuditFilter, AuditPage, AuditQuery } from './admin/audit-events.js';
+export { resolveLineage } from './consumer/lineages.js';
 export { preventExpiry } from './admin/state-topics.js';
 export { isProducerReplaced } from './transactions/replaced-producer.js';

@@ -8,6 +8,8 @@
  * org.apache.kafka.connect.data.Timestamp, Date and Time are JavaScript Dates, and Decimal is a string.
  */
 
+import type { Lineage } from '@barnabas/protocol';
+
 /** The configuration of a connector or task. Values are strings, as in Kafka Connect, with secrets already resolved. */
 export type ConnectorConfig = Readonly<Record<string, string>>;
 
@@ -206,9 +208,12 @@ export interface TopicPartition {
 export interface GivenPartition extends TopicPartition {
   /**
    * The topic id, if known. It changes when a topic is deleted and recreated. A target system that stores offsets
-   * should store the id with them, because offsets of the old topic do not apply to the new one.
+   * should store the id with them, because offsets of the old topic do not apply to the new one. A mirror has another
+   * id too, so pass a stored position to `resumePosition` instead of comparing the ids.
    */
   readonly topicId?: string;
+  /** The logs that the partition continues, if known. Store its `version` with the topic id. */
+  readonly lineage?: Lineage;
 }
 
 /** A position in a partition. */

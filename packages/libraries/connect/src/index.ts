@@ -2,6 +2,8 @@
 export type * from './api.js';
 export { ConnectWorker } from './connect.js';
 export type { ConnectOptions } from './connect.js';
+export { resumePosition } from './stored-positions.js';
+export type { ResumedPosition, SinkPosition } from './stored-positions.js';
 export { ConnectError } from './errors.js';
 export type { ClientSettings } from './config/worker-keys.js';
 export type { ConnectorInfo, Operations, StateInfo, StatusInfo } from './worker/operations.js';

@@ -16,6 +16,7 @@
  *  10  stored progress of scrubs and database repairs
  *  11  recorded truncations, series of produce requests
  *  12  console sessions, the groups of delegation tokens
+ *  13  the lineage of mirror partitions
  * A broker's registration includes its supported features and its machine at every level. No decision of an older
  * release depends on them, and losing the machine field only affects how replicas are spread across machines.
  */
@@ -90,9 +91,11 @@ export const TRUNCATIONS_METADATA_VERSION = 11;
 export const REQUEST_SERIES_METADATA_VERSION = 11;
 /** The level at which the log may hold the state of console sessions, and the groups of delegation tokens. */
 export const CREDENTIALS_METADATA_VERSION = 12;
+/** The level at which mirror partitions record their ancestors, the offset of their promotion, and repeated copies. */
+export const LINEAGE_METADATA_VERSION = 13;
 
 /** The level that this release uses for a new cluster, and the highest that it supports. */
-export const SUPPORTED_METADATA_VERSION = 12;
+export const SUPPORTED_METADATA_VERSION = 13;
 
 /** The range of a feature's levels that a node supports. */
 export interface FeatureRangeImage {

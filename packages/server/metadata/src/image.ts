@@ -12,6 +12,7 @@
  *   IM4  offset and term never decrease from one image to the next
  *   IM5  every configuration has at least one key, and a topic's is deleted with the topic
  */
+import type { AncestorLog } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import type { FeatureRangeImage } from './features.js';
 import { PersistentMap } from './persistent-map.js';
@@ -88,7 +89,23 @@ export interface MirrorPartitionImage {
   /** The leader epoch in which the partition first accepted producer writes after promotion, or -1 if not promoted. */
   readonly promotedLeaderEpoch: number;
   /** A log that ends after `offset` and has no batch of `leaderEpoch` or later is truncated to `offset`. */
-  readonly cut?: { readonly offset: number; readonly endOffset: number; readonly leaderEpoch: number } | undefined;
+  readonly cut?: MirrorCutImage | undefined;
+  /** The source and the logs that it continues. Absent if the source has no lineage of its own. */
+  readonly ancestors?: readonly AncestorLog[] | undefined;
+  /** The offsets are -1 until the leader has reported them. Absent for a promotion below metadata.version 13. */
+  readonly promotion?: { readonly offset: number; readonly stableOffset: number } | undefined;
+  /** How far the source was compacted when the copy began. */
+  readonly sourceCompactedTo?: number | undefined;
+  /** If `cut` has `matchesTo`: the last truncation of records that the source lacks. */
+  readonly divergence?: MirrorCutImage | undefined;
+}
+
+export interface MirrorCutImage {
+  readonly offset: number;
+  readonly endOffset: number;
+  readonly leaderEpoch: number;
+  /** Set if the records from `offset` to this offset are copied again although they match the source's. */
+  readonly matchesTo?: number | undefined;
 }
 
 /** A partition; its number is its position in TopicImage.partitions. */

@@ -1,7 +1,7 @@
 /** Converts mirror state between records or messages and images. See docs/protocols/mirroring.md for its meaning. */
-import type { internal } from '@barnabas/protocol';
+import type { AncestorLog, internal } from '@barnabas/protocol';
 import { v1 } from '@barnabas/protocol';
-import type { MirrorPartitionImage, MirrorTopicImage, PartitionImage } from './image.js';
+import type { MirrorCutImage, MirrorPartitionImage, MirrorTopicImage, PartitionImage } from './image.js';
 
 const STATES = {
   mirroring: v1.MirrorState.MIRRORING,
@@ -28,23 +28,49 @@ function stateOf(state: v1.MirrorState): MirrorTopicImage['state'] {
 }
 
 export function mirrorPartitionMessage(mirror: MirrorPartitionImage): internal.MirrorPartitionState {
-  const { sourceEpochs, promotedLeaderEpoch, cut } = mirror;
+  const { sourceEpochs, promotedLeaderEpoch, ancestors = [] } = mirror;
   return {
     sourceEpochs: sourceEpochs.map((epoch) => ({ ...epoch })),
     promotedLeaderEpoch,
-    ...(cut && { cut: { ...cut } }),
+    ancestors: ancestors.map(copyOfAncestor),
+    ...optionalFields(mirror),
   };
 }
 
 /** The `mirror` field of a partition image, or no field if the partition is not a mirror. */
 export function mirrorPartitionOf(message: internal.MirrorPartitionState | undefined): Pick<PartitionImage, 'mirror'> {
   if (message === undefined) return {};
-  const { sourceEpochs, promotedLeaderEpoch, cut } = message;
+  const { sourceEpochs, promotedLeaderEpoch, ancestors } = message;
   return {
     mirror: {
       sourceEpochs: sourceEpochs.map(({ leaderEpoch, startOffset }) => ({ leaderEpoch, startOffset })),
       promotedLeaderEpoch,
-      ...(cut && { cut: { offset: cut.offset, endOffset: cut.endOffset, leaderEpoch: cut.leaderEpoch } }),
+      ...(ancestors.length > 0 && { ancestors: ancestors.map(copyOfAncestor) }),
+      ...optionalFields(message),
     },
+  };
+}
+
+type OptionalFields = Pick<MirrorPartitionImage, 'cut' | 'promotion' | 'sourceCompactedTo' | 'divergence'>;
+
+function optionalFields({ cut, promotion, sourceCompactedTo, divergence }: OptionalFields): OptionalFields {
+  return {
+    ...(cut && { cut: copyOfCut(cut) }),
+    ...(promotion && { promotion: { offset: promotion.offset, stableOffset: promotion.stableOffset } }),
+    ...(sourceCompactedTo !== undefined && { sourceCompactedTo }),
+    ...(divergence && { divergence: copyOfCut(divergence) }),
+  };
+}
+
+function copyOfCut({ offset, endOffset, leaderEpoch, matchesTo }: MirrorCutImage): MirrorCutImage {
+  return { offset, endOffset, leaderEpoch, ...(matchesTo !== undefined && { matchesTo }) };
+}
+
+function copyOfAncestor({ topicId, version, endOffset, stableOffset }: AncestorLog): AncestorLog {
+  return {
+    topicId,
+    version,
+    ...(endOffset !== undefined && { endOffset }),
+    ...(stableOffset !== undefined && { stableOffset }),
   };
 }

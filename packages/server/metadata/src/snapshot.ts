@@ -84,7 +84,8 @@ export function estimatedRecordBytes({ record }: internal.MetadataRecord): numbe
       return (
         48 +
         2 * (record.partition.replicas.length + record.partition.isr.length) +
-        12 * (record.partition.mirror?.sourceEpochs.length ?? 0)
+        12 * (record.partition.mirror?.sourceEpochs.length ?? 0) +
+        48 * (record.partition.mirror?.ancestors.length ?? 0)
       );
     case 'registerBroker':
       return 64 + record.registerBroker.endpoints.length * 64;

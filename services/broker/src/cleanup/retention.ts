@@ -1,8 +1,11 @@
 /**
  * Applies retention.ms and retention.bytes to every replica, every log.retention.check.interval.ms. A follower takes its log
- * start from the leader, but closes its own segments and removes expired records around delayed ones.
+ * start from the leader, but closes its own segments and removes expired records around delayed ones. So does the
+ * leader of a mirror, which takes its log start from its source.
  */
 import { expiryNow } from '@barnabas/common';
+import { followsSourceStart } from '@barnabas/metadata';
+import type { MetadataImage } from '@barnabas/metadata';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
 import type { CleanupLogs } from './cleanup-logs.js';
 import { PartitionTask } from './partition-task.js';
@@ -10,6 +13,7 @@ import type { Outcome, TaskEnvironment } from './partition-task.js';
 
 export interface RetentionOptions extends TaskEnvironment {
   readonly logs: CleanupLogs;
+  readonly image: () => MetadataImage;
   readonly intervalMs: number;
 }
 
@@ -19,7 +23,9 @@ export function retentionTask(options: RetentionOptions): PartitionTask {
     const log = await logs.open(partition);
     if (log === undefined) return 'done';
     const { topic, highWatermark, isLeader } = partition;
-    const result = await log.applyRetention({ now: expiryNow(clock), highWatermark, isFollower: !isLeader });
+    const image = options.image();
+    const isFollower = !isLeader || followsSourceStart(image, image.topics.withId(partition.topicId));
+    const result = await log.applyRetention({ now: expiryNow(clock), highWatermark, isFollower });
     if (isLeader) logs.reportLogStart(partition, log);
     if (result.deletedSegments > 0) {
       logger.debug('Deleted segments that exceeded retention', { topic, partition: partition.partition, ...result });

@@ -13,7 +13,7 @@ import type { Clock, ServerTimers } from '@barnabas/common';
 import { mapPaced } from '@barnabas/common/system';
 import type { PartitionLog, TimestampAndOffset } from '@barnabas/log';
 import type { LogReads, OffsetLookup, PartitionReads, ReadLimits, ReadSink, ReadTopic } from '@barnabas/api/log';
-import { NO_LEADER } from '@barnabas/metadata';
+import { lineageMessage, NO_LEADER } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import { LOCAL_PEER } from '@barnabas/rpc';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
@@ -81,8 +81,9 @@ export class ReplicaLog implements LogReads {
   }
 
   topic(name: string): ReadTopic {
-    const { id, partitions } = this.parts.lookup.topic(name);
-    return { topicId: id, partitionCount: partitions.length };
+    const topic = this.parts.lookup.topic(name);
+    const lineageOf = (number: number) => topic.partitions[number] && lineageMessage(topic, topic.partitions[number]);
+    return { topicId: topic.id, partitionCount: topic.partitions.length, lineageOf };
   }
 
   outage(topic: string, partition: number): BarnabasError | undefined {

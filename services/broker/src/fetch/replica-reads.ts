@@ -413,7 +413,8 @@ export class ReplicaReads implements PartitionReads {
     this.#send(this.#message(subscription, joined(batches), nextOffset), () => this.memory.release(bytes));
   }
 
-  #message({ id, partition }: Subscription, batches: Buffer, nextOffset: number): v1.FetchResponse {
+  #message({ id, partition, log }: Subscription, batches: Buffer, nextOffset: number): v1.FetchResponse {
+    const compactedTo = log?.compactedTo ?? 0;
     return {
       subscriptionId: id,
       batches,
@@ -426,6 +427,7 @@ export class ReplicaReads implements PartitionReads {
       error: undefined,
       diverging: undefined,
       preferredReadReplica: undefined,
+      compacted: compactedTo > 0 ? { compactedTo, tombstonesExpiredTo: log?.tombstonesExpiredTo ?? 0 } : undefined,
     };
   }
 

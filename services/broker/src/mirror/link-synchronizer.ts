@@ -8,9 +8,9 @@
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock, Logger, ServerTimers, Timer } from '@barnabas/common';
-import type { Admin, MirrorTopicDescription, TopicDescription } from '@barnabas/client';
+import type { Admin, DescribedConfig, MirrorTopicDescription, TopicDescription } from '@barnabas/client';
 import { isMirror } from '@barnabas/metadata';
-import type { MetadataImage, TopicImage } from '@barnabas/metadata';
+import type { MetadataImage, TopicConfig, TopicImage } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import type { LinkStatus } from '@barnabas/api';
 import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -18,6 +18,8 @@ import { ruleChanges } from './acl-sync.js';
 import { CommitFreshness } from './commit-freshness.js';
 import { GroupOffsetSync } from './group-offset-sync.js';
 import type { CapListener } from './group-sync-helpers.js';
+import { copiedSettings, initialSettings, isEssential, settingChanges } from './mirror-settings.js';
+import type { SettingRules } from './mirror-settings.js';
 import { NameFilters } from './name-filters.js';
 import { ShareStateSync } from './share-state-sync.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
@@ -34,18 +36,19 @@ export interface LinkSynchronizerParts {
   readonly controller: MirrorController;
   /** The admin client for the local cluster. */
   readonly admin: Admin;
+  /** The configuration of a local topic that sets no key. */
+  readonly topicDefaults: () => TopicConfig;
   readonly clock: Clock;
   readonly timers: ServerTimers;
   readonly logger: Logger;
   readonly onFault: (fault: Error) => void;
 }
 
-/** Settings that refer to one cluster's brokers, and are therefore not copied. */
-const CLUSTER_SPECIFIC_SETTINGS = new Set([
-  'leader.replication.throttled.replicas',
-  'follower.replication.throttled.replicas',
-]);
+type Changes = v1.IncrementalAlterConfigsRequest['resources'];
+
 const MAX_PROBLEMS = 20;
+/** Errors that concern one topic of a request. */
+const TOPIC_ERRORS = new Set(['TOPIC_AUTHORIZATION_FAILED', 'UNKNOWN_TOPIC_OR_PARTITION']);
 
 export class LinkSynchronizer {
   readonly source: SourceCluster;
@@ -57,6 +60,8 @@ export class LinkSynchronizer {
   #isStopped = false;
   #problems: readonly string[] = ['The source cluster has not responded yet'];
   readonly #freshness = new CommitFreshness();
+  /** The ids of the mirrors whose groups the last complete poll has copied. */
+  #covered: ReadonlySet<string> = new Set();
 
   constructor(parts: LinkSynchronizerParts) {
     this.#parts = parts;
@@ -69,7 +74,9 @@ export class LinkSynchronizer {
 
   get status(): LinkStatus {
     const { asOf } = this.#freshness;
-    const commitsAgeMs = asOf === undefined ? -1 : Math.round(this.#parts.clock.monotonic() - asOf);
+    // A topic that has just been reversed still has the commits from before the failover.
+    const isUnknown = asOf === undefined || this.#mirrors().some(({ id }) => !this.#covered.has(id));
+    const commitsAgeMs = isUnknown ? -1 : Math.round(this.#parts.clock.monotonic() - asOf);
     return { sourceClusterId: this.source.knownClusterId, problems: [...this.#problems], commitsAgeMs };
   }
 
@@ -125,6 +132,11 @@ export class LinkSynchronizer {
   async #syncGroups(topics: readonly TopicDescription[], startedAt: number, problems: string[]): Promise<void> {
     const { config, admin } = this.source;
     const before = problems.length;
+    const counts = new Map(topics.map(({ topicId, partitions }) => [topicId, partitions.length]));
+    const covered = this.#mirrors().filter(
+      ({ mirror, partitions }) =>
+        mirror?.topicId !== '' && partitions.length >= (counts.get(mirror?.topicId ?? '') ?? 0),
+    );
     /** By the source's topic and partition. */
     const capped = new Map<string, { topic: string; partition: number; mirrorEnd: number }>();
     for (const positions of [this.#positions, this.#shares]) {
@@ -147,6 +159,7 @@ export class LinkSynchronizer {
     if (problems.length > before || this.#isStopped) return;
     const queries = [...capped.values()].map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const }));
     const ends = queries.length === 0 ? [] : await admin.listOffsets(queries);
+    this.#covered = new Set(covered.map(({ id }) => id));
     this.#freshness.record(
       startedAt,
       [...capped].map(([key, { mirrorEnd }], index) => ({
@@ -214,12 +227,41 @@ export class LinkSynchronizer {
       topics.push({ name: localName, partitions: partitions.length, assignments: [], configs: {}, mirror });
     }
     if (topics.length === 0) return;
+    const rules = await this.#settingRules();
+    const settings = await this.#describeSettings(
+      topics.map(({ mirror }) => mirror?.topic ?? ''),
+      problems,
+    );
+    const configured = topics.flatMap((topic) => {
+      const entries = settings.get(topic.mirror?.topic ?? '');
+      return entries === undefined ? [] : [{ ...topic, configs: Object.fromEntries(initialSettings(entries, rules)) }];
+    });
+    // The rejection of any other key is reported when the settings are synchronized.
+    const rejected = await this.#create(configured, []);
+    const essential = rejected.map((topic) => ({
+      ...topic,
+      configs: Object.fromEntries(Object.entries(topic.configs).filter(([key]) => isEssential(key))),
+    }));
+    await this.#create(essential, problems);
+  }
+
+  /** Returns the topics that were rejected. */
+  async #create(topics: v1.NewTopic[], problems: string[]): Promise<v1.NewTopic[]> {
+    if (topics.length === 0) return [];
     const { results } = await this.#parts.controller.createTopics({ topics, validateOnly: false, timeoutMs: 0 });
     recordProblem(results, problems);
+    return topics.filter((_, index) => results[index]?.error !== undefined);
   }
 
   async #addPartitions(found: readonly TopicDescription[], problems: string[]): Promise<void> {
-    const topics = this.#pairs(found)
+    const pairs = this.#pairs(found);
+    for (const { source, mirror } of pairs) {
+      if (mirror.partitions.length <= source.partitions.length) continue;
+      problems.push(
+        `Mirror ${mirror.name} has ${mirror.partitions.length} partitions, but its source has only ${source.partitions.length}. The others stay empty, and keys map to other partitions after a promotion. Add the partitions in the source cluster.`,
+      );
+    }
+    const topics = pairs
       .filter(({ source, mirror }) => source.partitions.length > mirror.partitions.length)
       .map(({ source, mirror }) => ({ name: mirror.name, totalCount: source.partitions.length, assignments: [] }));
     if (topics.length === 0) return;
@@ -227,28 +269,66 @@ export class LinkSynchronizer {
     recordProblem(results, problems);
   }
 
+  async #settingRules(): Promise<SettingRules> {
+    const { config } = this.source;
+    const isIncluded = await this.#filters.get('.*', config['config.properties.exclude']);
+    const isCopied = (key: string): boolean => config['sync.topic.configs.enabled'] && isIncluded(key);
+    return { isCopied, defaults: this.#parts.topicDefaults() };
+  }
+
+  /** The effective settings of source topics, by name. A topic that cannot be described holds up no other. */
+  async #describeSettings(
+    names: readonly string[],
+    problems: string[],
+  ): Promise<ReadonlyMap<string, DescribedConfig['entries']>> {
+    if (names.length === 0) return new Map();
+    const { admin, config } = this.source;
+    try {
+      const described = await admin.describeConfigs(names.map((name) => ({ type: 'topic' as const, name })));
+      return new Map(names.map((name, index) => [name, described[index]?.entries ?? []]));
+    } catch (thrown) {
+      if (!(thrown instanceof BarnabasError) || !TOPIC_ERRORS.has(thrown.errorName)) throw thrown;
+      if (names.length > 1) {
+        const first = await this.#describeSettings(names.slice(0, names.length >> 1), problems);
+        return new Map([...first, ...(await this.#describeSettings(names.slice(names.length >> 1), problems))]);
+      }
+      // Such a link does not need the permission.
+      if (!config['sync.topic.configs.enabled']) return new Map(names.map((name) => [name, []]));
+      problems.push(`Cannot read the configuration of source topic ${names.join()}: ${thrown.message}`);
+      return new Map();
+    }
+  }
+
   async #syncSettings(topics: readonly TopicDescription[], problems: string[]): Promise<void> {
-    const requested = this.#pairs(topics).map(({ source: { name } }) => name);
-    if (requested.length === 0) return;
-    const described = await this.source.admin.describeConfigs(
-      requested.map((name) => ({ type: 'topic' as const, name })),
+    const settings = await this.#describeSettings(
+      this.#pairs(topics).map(({ source }) => source.name),
+      problems,
     );
-    const isCopied = await this.#filters.get('.*', this.source.config['config.properties.exclude']);
-    const image = this.#parts.image();
+    const rules = await this.#settingRules();
+    const { configs } = this.#parts.image();
     const resources = this.#pairs(topics).flatMap(({ source, mirror: { name } }) => {
-      const settings = described[requested.indexOf(source.name)];
-      if (settings === undefined) return [];
-      const entries = settings.entries.filter(({ source }) => source === 'DYNAMIC_TOPIC_CONFIG');
-      const wanted = new Map(entries.map(({ key, value }) => [key, value]));
-      const ops = settingChanges(wanted, image.configs.of({ type: 'topic', name })).filter(({ key }) => isCopied(key));
+      const entries = settings.get(source.name);
+      if (entries === undefined) return [];
+      const ops = settingChanges(copiedSettings(entries, rules), configs.of({ type: 'topic', name }), rules);
       return ops.length === 0 ? [] : [{ resource: { type: v1.ConfigResourceType.TOPIC, name }, ops }];
     });
-    if (resources.length === 0) return;
+    // A topic's changes are rejected together, so find the ones that are accepted.
+    for (const { resource, ops } of await this.#alter(resources, [])) {
+      const others = ops.filter(({ key }) => !isEssential(key)).map((op) => [op]);
+      for (const some of [ops.filter(({ key }) => isEssential(key)), ...others])
+        if (some.length > 0) await this.#alter([{ resource, ops: some }], problems);
+    }
+  }
+
+  /** Returns the changes that were rejected. */
+  async #alter(resources: Changes, problems: string[]): Promise<Changes> {
+    if (resources.length === 0) return [];
     const { results } = await this.#parts.controller.incrementalAlterConfigs({ resources, validateOnly: false });
     recordProblem(
       results.map(({ resource, error }) => ({ name: resource?.name ?? '', error })),
       problems,
     );
+    return resources.filter((_, index) => results[index]?.error !== undefined);
   }
 
   async #syncAcls(topics: readonly TopicDescription[]): Promise<void> {
@@ -267,17 +347,6 @@ export class LinkSynchronizer {
 /** The clusters through which a topic's records have been mirrored. Empty for a promoted mirror, which has its own. */
 function pathOf(mirror: MirrorTopicDescription | undefined): readonly string[] {
   return mirror === undefined || mirror.state === 'promoted' ? [] : mirror.clusters;
-}
-
-function settingChanges(wanted: ReadonlyMap<string, string>, set: ReadonlyMap<string, string>): v1.AlterConfigOp[] {
-  const keys = [...new Set([...wanted.keys(), ...set.keys()])].filter((key) => !CLUSTER_SPECIFIC_SETTINGS.has(key));
-  return keys.flatMap((key) => {
-    const value = wanted.get(key);
-    if (value === set.get(key)) return [];
-    return [
-      { key, value: value ?? '', type: value === undefined ? v1.AlterConfigOpType.DELETE : v1.AlterConfigOpType.SET },
-    ];
-  });
 }
 
 function recordProblem(

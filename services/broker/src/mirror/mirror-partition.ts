@@ -10,21 +10,25 @@
  *   MIR1  a batch has the same offset and records as in the source
  *   MIR2  a source leader epoch is recorded in the metadata log before any of its batches is appended, so that a
  *         successor can tell the source which log it has
- *   MIR3  records are truncated only if the source reports a divergence, or has removed open transactions that cannot be
- *         aborted in place; a new leader epoch then replaces this object
+ *   MIR3  records are truncated only if the source lacks them, or if the copy cannot be continued: it has missed a
+ *         tombstone, a transaction marker or its first records; a new leader epoch then replaces this object
+ *   MIR4  the source's lineage is recorded before the batches that it describes are appended
  * Protocol: docs/protocols/mirroring.md.
  */
 import { InvariantError, growingPauseMs } from '@barnabas/common';
 import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
-import { removedTransactions, transactionsAtGap } from '@barnabas/client/internals';
+import { removedTransactions, resolveLineage, transactionsAtGap } from '@barnabas/client/internals';
 import type { FetchSubscription, FetchedData, TopicMetadata } from '@barnabas/client/internals';
 import type { PartitionLog } from '@barnabas/log';
-import type { MirrorTopicImage, SourceEpochImage } from '@barnabas/metadata';
-import { BarnabasError, errorToProto, toBarnabasError } from '@barnabas/protocol';
+import { followsSourceStart, recordsLineage } from '@barnabas/metadata';
+import type { MetadataImage, MirrorPartitionImage, MirrorTopicImage, SourceEpochImage } from '@barnabas/metadata';
+import { BarnabasError, ancestorsOfMirror, errorToProto, toBarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import type { ProduceOutcome } from '../core/index.js';
 import type { ProduceToken, ReplicaDriver, ReplicaPartition } from '../runtime/replica-driver.js';
+import { mayMissTombstones } from '../replication/restart-position.js';
 import { EndOffsetHistory } from './end-offset-history.js';
+import { commonPart, startOfMissingRecords } from './failback.js';
 import { mapProducers, mappedProducerId, producerNamespace } from './producer-id-mapping.js';
 import { continuationOf, fillers, withAbortMarkers } from './source-batches.js';
 import type { Continuation } from './source-batches.js';
@@ -33,17 +37,17 @@ import { promotedMirrorOf } from './reverse-mirrors.js';
 
 /** Stores the state that later leaders need with the controller. Resolves once it is committed. */
 export type UpdateController = (
-  update: Pick<
-    internal.AlterMirrorPartitionRequest,
-    'topicId' | 'partition' | 'leaderEpoch' | 'sourceEpochs' | 'cutOffset' | 'logEndOffset' | 'source'
-  >,
+  update: Omit<internal.AlterMirrorPartitionRequest, 'brokerId' | 'brokerEpoch'>,
 ) => Promise<void>;
+
+type Update = Partial<Parameters<UpdateController>[0]>;
 
 export interface MirrorPartitionParts {
   readonly partition: ReplicaPartition;
   readonly mirror: MirrorTopicImage;
-  /** The source epochs in the metadata log, or undefined if none were ever recorded. */
-  readonly sourceEpochs: readonly SourceEpochImage[] | undefined;
+  /** The partition's state in the metadata log when the leader epoch began, or undefined if none was ever recorded. */
+  readonly state: MirrorPartitionImage | undefined;
+  readonly image: () => MetadataImage;
   readonly source: SourceCluster;
   readonly clusterId: string;
   readonly driver: ReplicaDriver;
@@ -94,12 +98,19 @@ export class MirrorPartition {
   /** Cancels a wait imposed by the link's throttle. */
   #endPause: () => void = () => {};
   #isMovingStart = false;
+  /** How far the source was compacted when the copy began. */
+  #sourceCompactedTo: number;
+  /** The source's lineage when it was last copied, and the recorded ancestors as text. */
+  #sourceLineage: v1.PartitionLineage | undefined;
+  #ancestors: string;
 
   constructor(parts: MirrorPartitionParts) {
     this.#parts = parts;
     this.source = parts.source;
     this.leaderEpoch = parts.partition.leaderEpoch;
-    this.#epochs = parts.sourceEpochs ?? [];
+    this.#epochs = parts.state?.sourceEpochs ?? [];
+    this.#sourceCompactedTo = parts.state?.sourceCompactedTo ?? 0;
+    this.#ancestors = JSON.stringify(parts.state?.ancestors);
     this.#startedAt = parts.clock.monotonic();
     this.#begin();
   }
@@ -183,6 +194,12 @@ export class MirrorPartition {
     const namespace = producerNamespace(sourceClusterId, clusterId);
     const topic = await this.#topic();
     if (this.#isStopped) return;
+    const hasOwnRecords = this.#parts.state !== undefined && this.#epochs.length === 0 && log.logEndOffset > 0;
+    if (hasOwnRecords) await this.#findDivergence(log, topic, sourceClusterId);
+    else if (mirror.topicId === '') await this.#updateController({ source: sourceOf(mirror, topic, sourceClusterId) });
+    if (await this.#isMissingAtSource(topic)) return this.#waitForSourcePartition();
+    if (this.#isStopped) return;
+    // Only now, because a known lag tells `barnabas mirrors reverse` that the truncation is done.
     this.#unfollowEnds ??= this.source.ends.follow(
       {
         topic: topic.name,
@@ -196,9 +213,6 @@ export class MirrorPartition {
         this.#sourceEnds.record(requestedAt, endOffset, partition.logEndOffset);
       },
     );
-    const hasOwnRecords = this.#parts.sourceEpochs !== undefined && this.#epochs.length === 0 && log.logEndOffset > 0;
-    if (hasOwnRecords) await this.#findDivergence(log, topic, sourceClusterId);
-    else if (mirror.topicId === '') await this.#updateController({ source: sourceOf(mirror, topic, sourceClusterId) });
     const offset = await this.#firstOffset(log, topic);
     if (this.#isStopped) return;
     await this.#fetch(log, topic, offset, namespace);
@@ -211,6 +225,24 @@ export class MirrorPartition {
     if (mirror.topicId !== '' && mirror.topicId !== topic.topicId)
       throw recreatedTopicError(mirror.topic, partition.topic);
     return topic;
+  }
+
+  /** The cached metadata may not have a new partition yet. */
+  async #isMissingAtSource({ name, partitions }: TopicMetadata): Promise<boolean> {
+    const { partition } = this.#parts.partition;
+    if (partition < partitions.length) return false;
+    const [current] = await this.source.admin.describeTopics([name]);
+    return partition >= (current?.partitions.length ?? 0);
+  }
+
+  /** The partition was added in this cluster only, so there is nothing to copy. The link's coordinator reports that. */
+  #waitForSourcePartition(): void {
+    if (this.#isStopped) return;
+    const { clock, timers, partition } = this.#parts;
+    this.#error = undefined;
+    this.#sourceEndOffset = 0;
+    this.#sourceEnds.record(clock.monotonic(), 0, partition.logEndOffset);
+    this.#timer = timers.after(Math.min(this.source.config['refresh.interval.ms'], BACKOFF.maxMs), () => this.#begin());
   }
 
   // --- fetching ---
@@ -259,6 +291,11 @@ export class MirrorPartition {
     }
     this.#sourceEndOffset = Math.max(data.highWatermark, this.#sourceEndOffset);
     this.#error = undefined;
+    const isEmpty = log.logEndOffset <= Math.max(log.logStartOffset, data.logStartOffset);
+    // A mirror with its own retention begins at the source's start too.
+    if (log.logEndOffset === 0 || this.#followsSourceStart) this.#sourceStartOffset = data.logStartOffset;
+    await this.#checkTombstones(log, data, isEmpty);
+    await this.#copyLineage(data, attempt);
     const { batches: sent, epochs } = this.#continuation(log, data);
     const batches = await this.#endRemovedTransactions(
       sent,
@@ -278,8 +315,57 @@ export class MirrorPartition {
       if (token.isRejected) return;
       this.#attempts = 0;
     }
-    this.#sourceStartOffset = data.logStartOffset;
     this.#followLogStart(log);
+  }
+
+  get #followsSourceStart(): boolean {
+    const image = this.#parts.image();
+    return followsSourceStart(image, image.topics.withId(this.#parts.partition.topicId));
+  }
+
+  /** Copies the partition again if the source has removed tombstones that it has not received, as a follower does. */
+  async #checkTombstones(log: PartitionLog, data: FetchedData, isEmpty: boolean): Promise<void> {
+    const { compactedTo = 0, tombstonesExpiredTo = 0 } = data.compacted ?? {};
+    const { logEndOffset } = log;
+    const mayMiss = mayMissTombstones(
+      { logEndOffset: data.highWatermark, compactedTo, tombstonesExpiredTo },
+      { logEndOffset, tombstonesExpiredTo: this.#sourceCompactedTo },
+    );
+    if (isEmpty) {
+      // A message with batches may report a compaction that ended after they were read.
+      if (compactedTo === this.#sourceCompactedTo || (data.batches.length > 0 && !mayMiss)) return;
+      await this.#updateController({ sourceCompactedTo: compactedTo });
+      this.#sourceCompactedTo = compactedTo;
+      return;
+    }
+    // A mirror that is not compacted keeps the history of its keys on purpose.
+    if (!mayMiss || !log.config.cleanupPolicy.includes('compact')) return;
+    this.#warnOfNewCopy('its source has removed tombstones that it never received', 'raise delete.retention.ms');
+    await this.#truncate(data.logStartOffset, [], { matchesTo: logEndOffset });
+  }
+
+  #warnOfNewCopy(reason: string, prevention: string): void {
+    const { logger, partition } = this.#parts;
+    logger.warn(`Copying a mirror partition again, because ${reason}`, {
+      action: `do not promote it until it has caught up; if this repeats, ${prevention}`,
+      topic: partition.topic,
+      partition: partition.partition,
+      link: this.source.link,
+    });
+  }
+
+  /** A source without a lineage is the only ancestor, which needs no record. */
+  async #copyLineage({ leaderEpoch }: FetchedData, { topicId }: Attempt): Promise<void> {
+    const { mirror, partition, image } = this.#parts;
+    const topic = this.source.router.view.topic(mirror.topic);
+    const message = topic?.partitions[partition.partition]?.lineage;
+    if (topic?.topicId !== topicId || message === undefined || message === this.#sourceLineage) return;
+    // This log has not been compared with the source's since that truncation.
+    if (leaderEpoch < message.version || !recordsLineage(image())) return;
+    const ancestors = ancestorsOfMirror(await resolveLineage(this.source.router, topic, partition.partition));
+    if (JSON.stringify(ancestors) !== this.#ancestors) await this.#updateController({ ancestors });
+    this.#ancestors = JSON.stringify(ancestors);
+    this.#sourceLineage = message;
   }
 
   /**
@@ -372,12 +458,12 @@ export class MirrorPartition {
     this.#epochs = recentEpochs;
   }
 
-  #updateController(update: Partial<Parameters<UpdateController>[0]>): Promise<void> {
+  #updateController(update: Update): Promise<void> {
     const { partition, updateController } = this.#parts;
     const { topicId, partition: number, logEndOffset } = partition;
     const sourceEpochs = this.#epochs.map((epoch) => ({ ...epoch }));
     const sourcePartition = { topicId, partition: number, leaderEpoch: this.leaderEpoch, logEndOffset };
-    return updateController({ ...sourcePartition, sourceEpochs, ...update });
+    return updateController({ ...sourcePartition, sourceEpochs, ancestors: [], ...update });
   }
 
   // --- log divergence ---
@@ -394,58 +480,34 @@ export class MirrorPartition {
     throw error;
   }
 
-  async #truncate(cutOffset: number, epochs: readonly SourceEpochImage[], source?: v1.MirrorSource): Promise<never> {
+  async #truncate(cutOffset: number, epochs: readonly SourceEpochImage[], more: Update = {}): Promise<never> {
     const sourceEpochs = epochs.length > 0 ? epochs : [UNKNOWN_EPOCH];
-    await this.#updateController({ cutOffset, sourceEpochs: sourceEpochs.map((epoch) => ({ ...epoch })), source });
+    await this.#updateController({ cutOffset, sourceEpochs: sourceEpochs.map((epoch) => ({ ...epoch })), ...more });
     throw new BarnabasError('FENCED_LEADER_EPOCH', `The source log diverges at offset ${cutOffset}`);
   }
 
-  /**
-   * Finds the divergence point when a topic starts to follow its own promoted mirror (failback). The logs match up to
-   * the promotion, or up to an unclean election in this cluster that the mirror never learned about.
-   */
+  /** Removes this log's own records when its topic starts to follow its promoted mirror (failback). */
   async #findDivergence(log: PartitionLog, topic: TopicMetadata, sourceClusterId: string): Promise<void> {
-    const { partition, mirror } = this.#parts;
+    const { partition, mirror, clock } = this.#parts;
     const remote = (await this.source.mirrors()).topics.find(({ topicId }) => topicId === topic.topicId);
-    const sourcePartition = promotedMirrorOf(remote, partition).partitions[partition.partition];
-    if (sourcePartition === undefined)
-      throw new BarnabasError('INVALID_REQUEST', 'The promoted mirror has fewer partitions than this topic');
+    const promoted = {
+      admin: this.source.admin,
+      place: { topic: topic.name, topicId: topic.topicId, partition: partition.partition },
+      state: promotedMirrorOf(remote, partition).partitions[partition.partition],
+    };
     const source = sourceOf(mirror, topic, sourceClusterId);
-    const promotion = await this.#endOfEpoch(topic, sourcePartition.promotedLeaderEpoch - 1, log.logEndOffset);
-    const common = commonEnd(log, sourcePartition.sourceEpochs, promotion.offset);
-    const epochs = common === promotion.offset ? [{ leaderEpoch: promotion.leaderEpoch, startOffset: 0 }] : [];
-    if (common < log.logEndOffset) await this.#truncate(common, epochs, source);
-    this.#epochs = epochs.length > 0 ? epochs : [UNKNOWN_EPOCH];
-    await this.#updateController({ source });
-  }
-
-  /** Returns the source's end offset for `leaderEpoch` and earlier epochs, or `upTo` if that is lower. */
-  #endOfEpoch(
-    { name, topicId }: TopicMetadata,
-    leaderEpoch: number,
-    upTo: number,
-  ): Promise<{ readonly leaderEpoch: number; readonly offset: number }> {
-    return new Promise((resolve, reject) => {
-      this.#interrupt = reject;
-      const sourcePartition = { topic: name, topicId, partition: this.#parts.partition.partition };
-      this.#subscription = this.source.session.subscribe(
-        sourcePartition,
-        { offset: upTo, lastEpoch: leaderEpoch },
-        {
-          onData: (data) => {
-            // The source continues from that offset, so the logs do not diverge before it.
-            data.release();
-            this.#subscription?.close();
-            resolve({ leaderEpoch, offset: upTo });
-          },
-          onError: (error) => {
-            const diverging = divergingOf(error);
-            if (diverging === undefined) reject(error);
-            else resolve(diverging);
-          },
-        },
-      );
-    });
+    const { endOffset, leaderEpoch } = await commonPart(log, promoted);
+    const missingFrom = this.#followsSourceStart
+      ? await startOfMissingRecords(log, promoted, { endOffset, nowMs: clock.now() })
+      : undefined;
+    if (missingFrom !== undefined) {
+      this.#warnOfNewCopy('it has deleted records that its source retains', 'check the retention of both topics');
+      await this.#truncate(missingFrom, [], { source, matchesTo: endOffset });
+    }
+    const epochs = [{ leaderEpoch, startOffset: 0 }];
+    if (endOffset < log.logEndOffset) await this.#truncate(endOffset, epochs, { source });
+    await this.#updateController({ source, sourceEpochs: epochs });
+    this.#epochs = epochs;
   }
 
   /** The local log end, or the source's log start if that is later. Records in between are permanently lost. */
@@ -454,23 +516,6 @@ export class MirrorPartition {
     const [start] = await this.source.admin.listOffsets([query]);
     return Math.max(log.logEndOffset, start?.offset ?? 0);
   }
-}
-
-/** The first offset at which the logs differ, based on the leader epochs that the mirror recorded from this log. */
-export function commonEnd(
-  log: Pick<PartitionLog, 'endOffsetForEpoch'>,
-  epochs: readonly SourceEpochImage[],
-  promotedAt: number,
-): number {
-  let end = promotedAt;
-  for (const { leaderEpoch, startOffset } of [...epochs].reverse()) {
-    if (startOffset >= end) continue;
-    const localEnd = log.endOffsetForEpoch(leaderEpoch);
-    // An epoch that was entirely truncated has nothing in common, and the previous one may be truncated too.
-    if (localEnd?.leaderEpoch === leaderEpoch) return Math.min(end, localEnd.endOffset);
-    end = startOffset;
-  }
-  return end;
 }
 
 const UNKNOWN_EPOCH: SourceEpochImage = { leaderEpoch: -1, startOffset: 0 };

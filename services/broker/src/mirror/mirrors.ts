@@ -1,6 +1,6 @@
 /**
  * Manages mirroring on this broker. It replicates each mirror partition that the broker leads, coordinates the links
- * assigned to it, and aborts transactions left open by a promotion. It is driven entirely by the metadata log.
+ * assigned to it, and completes promotions. It is driven entirely by the metadata log.
  *
  * Each leader epoch starts a new subscription for its partition, and each change to a link's configuration or secret
  * files opens new connections. Protocol: docs/protocols/mirroring.md.
@@ -9,8 +9,9 @@ import { InvariantError, SECRET_CHECK_MS } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
 import { Admin } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
-import { isMirror } from '@barnabas/metadata';
-import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
+import type { PartitionLog } from '@barnabas/log';
+import { isMirror, recordsLineage } from '@barnabas/metadata';
+import type { ImageChanges, MetadataImage, TopicConfig, TopicImage } from '@barnabas/metadata';
 import { mirrorCoordinatorOf } from '@barnabas/api';
 import type { LinkStatus } from '@barnabas/api';
 import { errorFromProto, errorToProto, toBarnabasError } from '@barnabas/protocol';
@@ -22,6 +23,7 @@ import { LinkSynchronizer } from './link-synchronizer.js';
 import type { MirrorController } from './link-synchronizer.js';
 import { MirrorMetrics } from './mirror-metrics.js';
 import { MirrorPartition } from './mirror-partition.js';
+import type { UpdateController } from './mirror-partition.js';
 import { SourceCluster } from './source-cluster.js';
 import type { OpenKafkaLink } from './source-cluster.js';
 import { promotedMirrorOf } from './reverse-mirrors.js';
@@ -38,10 +40,13 @@ export interface MirrorsOptions {
   /** This broker's epoch, or undefined while it is not registered. */
   readonly brokerEpoch: () => number | undefined;
   readonly kafkaLink?: OpenKafkaLink | undefined;
+  /** The configuration of a topic that sets no key. */
+  readonly topicDefaults: () => TopicConfig;
   readonly onFault: (fault: Error) => void;
 }
 
 const END_RETRY_MS = 5_000;
+const REPLICATION_CHECK_MS = 100;
 
 export class Mirrors {
   readonly #options: MirrorsOptions;
@@ -75,6 +80,8 @@ export class Mirrors {
     if (haveLinksChanged || changedBrokers.size > 0) this.#linksChanged();
     if (removedTopics.size > 0) this.#stopWhere(({ log }) => log.kind === 'removed');
     if (haveLinksChanged) for (const topic of image.topics.values()) this.#topicChanged(topic, topic);
+    if (recordsLineage(image) && !recordsLineage(base))
+      for (const topic of image.topics.values()) this.#topicChanged(topic, undefined);
     for (const { topic, previous } of changedTopics) this.#topicChanged(topic, previous);
   }
 
@@ -177,13 +184,24 @@ export class Mirrors {
   #keep(link: string): void {
     const source = this.#source(link);
     if (source === undefined) return;
-    const { environment, image, controller, router, onFault } = this.#options;
+    const { environment, image, controller, router, topicDefaults, onFault } = this.#options;
     const { clock, timers, logger } = environment;
     const admin = new Admin(router);
     const { clusterId } = image();
     this.#synchronizers.set(
       link,
-      new LinkSynchronizer({ source, clusterId, image, controller, admin, clock, timers, logger, onFault }),
+      new LinkSynchronizer({
+        source,
+        clusterId,
+        image,
+        controller,
+        admin,
+        topicDefaults,
+        clock,
+        timers,
+        logger,
+        onFault,
+      }),
     );
   }
 
@@ -246,20 +264,20 @@ export class Mirrors {
       }
       if (isFollowed && !this.#partitions.has(partition)) this.#follow(topic, number, partition);
       const isNewLeader = leader === nodeId && previous?.partitions[number]?.leaderEpoch !== leaderEpoch;
-      if (!isMirror(topic) && isNewLeader) this.#endOpenTransactions(topic, number, partition);
+      if (!isMirror(topic) && isNewLeader) this.#completePromotion(topic, number, partition);
     }
   }
 
   #follow({ mirror, partitions }: TopicImage, number: number, partition: ReplicaPartition): void {
     const source = mirror === undefined ? undefined : this.#source(mirror.link);
     if (mirror === undefined || source === undefined) return;
-    const { nodeId, environment, image, driver, controller, brokerEpoch, onFault } = this.#options;
+    const { environment, image, driver, onFault } = this.#options;
     const { clock, timers, logger } = environment;
-    const sourceEpochs = partitions[number]?.mirror?.sourceEpochs;
     const followed = new MirrorPartition({
       partition,
       mirror,
-      sourceEpochs,
+      state: partitions[number]?.mirror,
+      image,
       source,
       driver,
       clock,
@@ -268,12 +286,15 @@ export class Mirrors {
       onFault,
       clusterId: image().clusterId,
       fetched: (bytes) => this.#metrics.fetched(bytes),
-      updateController: async (update) => {
-        await controller.alterMirrorPartition({ brokerId: nodeId, brokerEpoch: brokerEpoch() ?? -1, ...update });
-      },
+      updateController: this.#updateController,
     });
     this.#partitions.set(partition, followed);
   }
+
+  readonly #updateController: UpdateController = async (update) => {
+    const { nodeId, controller, brokerEpoch } = this.#options;
+    await controller.alterMirrorPartition({ brokerId: nodeId, brokerEpoch: brokerEpoch() ?? -1, ...update });
+  };
 
   #stopWhere(shouldStop: (partition: ReplicaPartition) => boolean): void {
     for (const [partition, followed] of this.#partitions) {
@@ -284,18 +305,28 @@ export class Mirrors {
   }
 
   /**
-   * Aborts transactions that were open at the source when the mirror was promoted. No local coordinator would end them,
-   * so they would block read_committed consumers forever. Every new leader checks, because its predecessor may have
-   * failed before finishing.
+   * Records where the mirror was promoted, and aborts the transactions that were open at the source then. No local
+   * coordinator would end them, so they would block read_committed consumers forever. Every new leader checks, because
+   * its predecessor may have failed before finishing.
    */
-  #endOpenTransactions(topic: TopicImage, number: number, partition: ReplicaPartition): void {
+  #completePromotion(topic: TopicImage, number: number, partition: ReplicaPartition): void {
     const { driver, environment, onFault } = this.#options;
     const { leaderEpoch, mirror: { promotedLeaderEpoch = -1 } = {} } = topic.partitions[number] ?? {};
+    const retryIn = (ms: number): void => {
+      // Retry only in the same leader epoch. A new leader runs its own check.
+      environment.timers.after(ms, () => {
+        if (partition.leaderEpoch === leaderEpoch) this.#completePromotion(topic, number, partition);
+      });
+    };
     this.#endings = this.#endings
       .then(async () => {
         if (promotedLeaderEpoch < 0 || !this.#isServing) return;
         const log = await driver.openLog(partition);
-        const promotedAt = log.endOffsetForEpoch(promotedLeaderEpoch - 1)?.endOffset ?? 0;
+        const promotedAt = log.endOffsetForEpoch(promotedLeaderEpoch - 1)?.endOffset ?? log.logStartOffset;
+        if (partition.leaderEpoch !== leaderEpoch) return;
+        // Until the followers have the last mirrored records, the next leader may start its own at a lower offset.
+        if (partition.highWatermark < promotedAt) return retryIn(REPLICATION_CHECK_MS);
+        await this.#recordPromotion(partition, log, promotedAt);
         for (const { producerId, producerEpoch, transactionStart } of log.producers()) {
           if (transactionStart < 0 || transactionStart >= promotedAt) continue;
           const marker = { producerId, producerEpoch: producerEpoch + 1, committed: false, coordinatorEpoch: 0 };
@@ -307,17 +338,29 @@ export class Mirrors {
           onFault(error);
           return;
         }
-        environment.logger.warn('Failed to end the transactions that a promotion left open', {
-          action: 'check that enough replicas are in sync; the operation is retried',
+        environment.logger.warn('Failed to complete the promotion of a mirror partition', {
+          action: 'check the controllers, and that enough replicas are in sync; the operation is retried',
           topic: topic.name,
           partition: number,
           error: toBarnabasError(error).message,
         });
-        // Retry only in the same leader epoch. A new leader runs its own check.
-        environment.timers.after(END_RETRY_MS, () => {
-          if (partition.leaderEpoch === leaderEpoch) this.#endOpenTransactions(topic, number, partition);
-        });
+        retryIn(END_RETRY_MS);
       });
+  }
+
+  async #recordPromotion(replica: ReplicaPartition, log: PartitionLog, promotedOffset: number): Promise<void> {
+    const image = this.#options.image();
+    const { topicId, partition, leaderEpoch, logEndOffset } = replica;
+    const promotion = image.topics.withId(topicId)?.partitions[partition]?.mirror?.promotion;
+    if (!recordsLineage(image) || (promotion?.offset ?? -1) >= 0) return;
+    // Retention may have passed a promotion that happened at an earlier metadata.version.
+    if (promotion === undefined && promotedOffset > 0 && promotedOffset <= log.logStartOffset) return;
+    const promotedStableOffset = Math.min(
+      promotedOffset,
+      ...log.openTransactions().map(({ firstOffset }) => firstOffset),
+    );
+    const place = { topicId, partition, leaderEpoch, logEndOffset, sourceEpochs: [], ancestors: [] };
+    await this.#updateController({ ...place, promotedOffset, promotedStableOffset });
   }
 }
 

@@ -22,7 +22,7 @@ export function promotedMirrorOf(
   if (source === undefined || source.sourceTopicId !== topicId) {
     throw new BarnabasError(
       'INVALID_REQUEST',
-      `The topic in the other cluster was never a mirror of ${topic}. To copy that topic from the beginning, ${topic} must not exist in this cluster. Deleting it destroys its records, so first make sure that they are no longer needed.`,
+      `The topic in the other cluster was never a mirror of ${topic}, or has been deleted or recreated since. To match that cluster, ${topic} must not exist in this one; the link then copies a recreated topic from the beginning. Deleting ${topic} destroys its records, so first make sure that they are no longer needed.`,
     );
   }
   if (source.state === 'promoted') return source;

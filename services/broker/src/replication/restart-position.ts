@@ -13,7 +13,10 @@ type CompactedLog = Pick<PartitionLog, 'logEndOffset' | 'compactedTo' | 'tombsto
 const MAX_REMOTE_PART_BYTES = 32 * 1024 * 1024;
 
 /** R9: by continuing from its log end, the follower could keep a record whose tombstone it never receives. */
-export function mayMissTombstones(log: CompactedLog, { logEndOffset, tombstonesExpiredTo }: Follow): boolean {
+export function mayMissTombstones(
+  log: CompactedLog,
+  { logEndOffset, tombstonesExpiredTo }: Pick<Follow, 'logEndOffset' | 'tombstonesExpiredTo'>,
+): boolean {
   // A follower of an older release cannot remember that it has started again, and would do so forever.
   if (tombstonesExpiredTo === undefined) return false;
   if (Math.min(log.tombstonesExpiredTo, log.logEndOffset) > Math.max(logEndOffset, tombstonesExpiredTo)) return true;

@@ -152,7 +152,9 @@ export class ReplicaLogs {
       );
       if (decision.verdict === 'set-aside') logs.rule.reportSetAside(decision, await logs.copyAside(log, offset));
       await this.#lowerHighWatermark(log, offset);
-      await log.truncateTo(Math.max(offset, log.logStartOffset));
+      // Retention has passed the cut, but the source's records from there on must be copied.
+      if (offset < log.logStartOffset && partition.isMirror) await log.truncateFullyAndStartAt(offset);
+      else await log.truncateTo(Math.max(offset, log.logStartOffset));
     });
   }
 

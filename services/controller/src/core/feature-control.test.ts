@@ -79,7 +79,7 @@ test('rejects a feature upgrade if a controller does not support it or does not 
 });
 
 test('rejects an unknown feature or an unsupported level', () => {
-  expect(() => update(99)).toThrow(rejectionOf(/controller 1 supports levels 1 to 12/));
+  expect(() => update(99)).toThrow(rejectionOf(/controller 1 supports levels 1 to 13/));
   expect(() => update(1, { name: 'warp' })).toThrow(rejectionOf(/controller 1 does not support this feature/));
   expect(update(0, { name: 'warp' })).toBe(0);
   expect(() => update(0, { allowDowngrade: true })).toThrow(rejectionOf(/Cannot set metadata.version to 0/));

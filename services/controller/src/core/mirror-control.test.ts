@@ -1,4 +1,6 @@
-import { v1 } from '@barnabas/protocol';
+import { present } from '@barnabas/common';
+import { lineageMessage } from '@barnabas/metadata';
+import { internal, v1 } from '@barnabas/protocol';
 import { CoreCluster } from '../test-kit/core-cluster.js';
 import { alterConfigs } from './config-control.js';
 import { updateFeatures } from './feature-control.js';
@@ -82,6 +84,7 @@ test('the controller stores the source epochs that a mirror leader reports, and 
         leaderEpoch,
         cutOffset,
         logEndOffset: 9,
+        ancestors: [],
         sourceEpochs: [{ leaderEpoch: 4, startOffset: 0 }],
       }),
     );
@@ -99,4 +102,49 @@ test('the controller stores the source epochs that a mirror leader reports, and 
 test('rejects a metadata.version downgrade while cluster links exist', () => {
   const lower = { updates: [{ name: 'metadata.version', level: 3, allowDowngrade: true }], validateOnly: false };
   expect(() => updateFeatures(core.image, lower, [])).toThrow('cluster links');
+});
+
+function create(name: string): string | undefined {
+  const topics = [{ name, partitions: 1, assignments: [], configs: {} }];
+  return core.run(core.topics.createTopics(core.image, { topics, validateOnly: false, timeoutMs: 0 }))[0]?.error
+    ?.message;
+}
+
+test('a standby does not create the state topics that its link would mirror', () => {
+  createMirror('orders');
+  const request = { name: '_schemas', partitions: 1, replicationFactor: 1, configs: {} };
+  const createSchemas = () => core.run(core.topics.createInternalTopic(core.image, request)).result.error?.message;
+  expect(createSchemas()).toMatch('this cluster is a standby');
+  expect(create('connect-configs')).toMatch('this cluster is a standby');
+  expect(create('local')).toBeUndefined();
+  configure('west', { 'topics.exclude': 'connect-.*' });
+  expect(create('connect-configs')).toBeUndefined();
+  alter(MirrorAction.PROMOTE);
+  expect(createSchemas()).toBeUndefined();
+});
+
+test.each([
+  [13, { ancestors: [{ topicId: 'theirs', endOffset: 9, stableOffset: 7 }] }],
+  [12, { ancestors: [{ topicId: 'theirs', version: 0 }], promotedLeaderEpoch: 1, isRecording: false }],
+])('at metadata.version %i, a promoted mirror continues its source', (level, expected) => {
+  const lower = { updates: [{ name: 'metadata.version', level: 12, allowDowngrade: true }], validateOnly: false };
+  if (level === 12) core.run(updateFeatures(core.image, lower, []));
+  createMirror('orders');
+  const report = (leaderEpoch: number, update: object) =>
+    core.run(
+      alterMirrorPartition(core.image, present(core.image.brokers.get(1), 'the broker'), {
+        ...internal.AlterMirrorPartitionRequest.create(update),
+        topicId: topic('orders')?.id ?? '',
+        leaderEpoch,
+      }),
+    );
+  report(0, { sourceEpochs: [{ leaderEpoch: 4, startOffset: 0 }], sourceCompactedTo: 3 });
+  alter(MirrorAction.PROMOTE);
+  report(1, { promotedOffset: 9, promotedStableOffset: 7 });
+  const orders = present(topic('orders'), 'the mirror');
+  const [mirrored, empty] = orders.partitions.map((partition) => lineageMessage(orders, partition));
+  expect(mirrored).toMatchObject(expected);
+  expect(empty?.ancestors).toMatchObject([{ topicId: 'theirs', endOffset: 0 }]);
+  if (level === 12)
+    expect(Object.keys(orders.partitions[0]?.mirror ?? {})).toEqual(['sourceEpochs', 'promotedLeaderEpoch']);
 });

@@ -15,11 +15,14 @@
 import {
   METADATA_VERSION,
   MIRRORS_METADATA_VERSION,
+  divergenceOf,
   isInternalTopic,
   isMirror,
   mirrorConfig,
   mirrorPartitionMessage,
   mirrorTopicMessage,
+  recordsLineage,
+  standbyLinkOf,
 } from '@barnabas/metadata';
 import type {
   BrokerImage,
@@ -31,6 +34,7 @@ import type {
 } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
+import { STATE_TOPICS } from '@barnabas/protocol/shared-topic';
 import { Plan, rejection } from './decision.js';
 import type { Decision } from './decision.js';
 
@@ -63,6 +67,20 @@ export function checkLink(image: MetadataImage, name: string, entries: ReadonlyM
 export function checkLinkOf(image: MetadataImage, link: string): void {
   if (image.configs.mirrors.has(link)) return;
   throw new BarnabasError('RESOURCE_NOT_FOUND', `Link ${JSON.stringify(link)} does not exist`, { link });
+}
+
+/**
+ * Throws POLICY_VIOLATION for a state topic that this cluster should mirror. Once it exists, the link could never
+ * copy the source's, and a failover would lose those schemas, queries or connectors.
+ */
+export function checkNotOnStandby(image: MetadataImage, name: string): void {
+  const link = STATE_TOPICS.has(name) ? standbyLinkOf(image, name) : undefined;
+  if (link === undefined) return;
+  throw new BarnabasError(
+    'POLICY_VIOLATION',
+    `Cannot create topic ${name}: this cluster is a standby, and link ${link} mirrors that topic as soon as the source cluster has it. Use the source cluster, or promote the mirrors ("barnabas mirrors promote ${link}"). If this cluster needs its own ${name}, add it to topics.exclude of the link.`,
+    { topic: name, link },
+  );
 }
 
 export function alterMirrors(
@@ -109,14 +127,15 @@ function topicsOf(image: MetadataImage, link: string, change: Change): string[] 
   return [...image.topics.values()].filter(isSelected).map(({ name }) => name);
 }
 
-function promote(topic: TopicImage, link: string): internal.MetadataRecord[] {
+function promote(topic: TopicImage, link: string, image: MetadataImage): internal.MetadataRecord[] {
   const mirror = mirrorOf(topic, link);
   return [
     stateRecord(topic, { ...mirror, state: 'promoted' }),
     ...withNewEpochs(topic, ({ leaderEpoch, mirror: previous }) => ({
+      ...previous,
       sourceEpochs: previous?.sourceEpochs ?? [],
       promotedLeaderEpoch: leaderEpoch + 1,
-      cut: previous?.cut,
+      promotion: recordsLineage(image) ? { offset: -1, stableOffset: -1 } : undefined,
     })),
   ];
 }
@@ -147,6 +166,7 @@ function follow(topic: TopicImage, link: string, image: MetadataImage): internal
       sourceEpochs: [],
       promotedLeaderEpoch: -1,
       cut: previous?.cut,
+      divergence: previous?.divergence,
     })),
   ];
 }
@@ -178,7 +198,7 @@ export function alterMirrorPartition(
   leader: BrokerImage,
   request: internal.AlterMirrorPartitionRequest,
 ): Decision<void> {
-  const { topicId, partition: number, leaderEpoch, sourceEpochs, cutOffset, logEndOffset, source } = request;
+  const { topicId, partition: number, leaderEpoch, cutOffset, source } = request;
   const topic = image.topics.withId(topicId);
   if (topic === undefined) throw new BarnabasError('UNKNOWN_TOPIC_ID', `Topic id ${topicId} does not exist`);
   const partition = topic.partitions[number];
@@ -189,21 +209,58 @@ export function alterMirrorPartition(
     const text = `The leader of ${topic.name}-${number} is broker ${partition.leader} in epoch ${partition.leaderEpoch}`;
     throw new BarnabasError('FENCED_LEADER_EPOCH', text);
   }
+  const plan = new Plan(image);
+  const store = (state: MirrorPartitionImage): Decision<void> => {
+    const newEpoch = cutOffset !== undefined && { leader: leader.id };
+    const partitionChange = { topicId, partition: number, ...newEpoch, mirror: mirrorPartitionMessage(state) };
+    plan.add([{ record: { $case: 'partitionChange', partitionChange } }]);
+    return plan.decide(undefined);
+  };
+  if (request.promotedOffset !== undefined) {
+    const state = partition.mirror;
+    if (state === undefined || isMirror(topic)) throw invalid(`Topic ${topic.name} is not a promoted mirror`);
+    if (!recordsLineage(image) || (state.promotion?.offset ?? -1) >= 0) return plan.decide(undefined);
+    // A leader at an earlier metadata.version may have aborted transactions, which are no longer open.
+    const stableOffset = state.promotion === undefined ? 0 : (request.promotedStableOffset ?? 0);
+    return store({ ...state, promotion: { offset: request.promotedOffset, stableOffset } });
+  }
   const { mirror } = topic;
   if (mirror === undefined || !isMirror(topic)) throw invalid(`Topic ${topic.name} is not currently a mirror`);
-  const plan = new Plan(image);
   if (source !== undefined && mirror.topicId === '') {
     const { topicId: sourceId, clusters } = source;
     plan.add([stateRecord(topic, { ...mirror, topicId: sourceId, clusters })]);
   }
-  const isCut = cutOffset !== undefined;
-  const cut = isCut
-    ? { offset: cutOffset, endOffset: logEndOffset, leaderEpoch: leaderEpoch + 1 }
-    : partition.mirror?.cut;
-  const state = mirrorPartitionMessage({ sourceEpochs, promotedLeaderEpoch: -1, cut });
-  const partitionChange = { topicId, partition: number, ...(isCut && { leader: leader.id }), mirror: state };
-  plan.add([{ record: { $case: 'partitionChange', partitionChange } }]);
-  return plan.decide(undefined);
+  const state = updatedState(partition.mirror, request);
+  if (recordsLineage(image)) return store(state);
+  const { sourceEpochs, promotedLeaderEpoch, cut } = state;
+  return store({ sourceEpochs, promotedLeaderEpoch, cut: cut && { ...cut, matchesTo: undefined } });
+}
+
+function updatedState(
+  previous: MirrorPartitionImage | undefined,
+  request: internal.AlterMirrorPartitionRequest,
+): MirrorPartitionImage {
+  const { sourceEpochs, ancestors, cutOffset, matchesTo, logEndOffset: endOffset } = request;
+  const sourceCompactedTo = request.sourceCompactedTo ?? previous?.sourceCompactedTo;
+  const state = {
+    ...previous,
+    sourceEpochs,
+    promotedLeaderEpoch: -1,
+    ancestors: ancestors.length > 0 ? ancestors : previous?.ancestors,
+    sourceCompactedTo,
+  };
+  if (cutOffset === undefined) return state;
+  const leaderEpoch = request.leaderEpoch + 1;
+  const divergence =
+    matchesTo !== undefined && matchesTo < endOffset
+      ? { offset: matchesTo, endOffset, leaderEpoch }
+      : divergenceOf(previous);
+  return {
+    ...state,
+    cut: { offset: cutOffset, endOffset, leaderEpoch, matchesTo },
+    divergence: matchesTo === undefined ? undefined : divergence,
+    sourceCompactedTo: sourceCompactedTo === undefined ? undefined : Math.min(sourceCompactedTo, cutOffset),
+  };
 }
 
 function invalid(text: string): BarnabasError {

@@ -19,7 +19,7 @@ import { initialTopicConfig } from './config-control.js';
 import { Plan, reply, rejection } from './decision.js';
 import type { Decision } from './decision.js';
 import { MAX_NEW_PARTITIONS_PER_REQUEST, MAX_PARTITIONS_PER_TOPIC } from './limits.js';
-import { checkLinkOf, checkMirrorsVersion } from './mirror-control.js';
+import { checkLinkOf, checkMirrorsVersion, checkNotOnStandby } from './mirror-control.js';
 import { targetOf } from './partition-change.js';
 import { assignReplicas, maxReplicas, partitionRecords } from './replica-assignment.js';
 import type { ControllerSettings } from './settings.js';
@@ -137,6 +137,7 @@ export class TopicControl {
     const { name } = topic;
     checkNewName(plan.image, name);
     const mirror = topic.mirror === undefined ? undefined : checkedMirror(plan.image, topic.mirror);
+    if (mirror === undefined) checkNotOnStandby(plan.image, name);
     const count = this.#partitionCount(topic);
     budget.check(count);
     checkGrowth(plan.image, name, { topics: 1, partitions: count });

@@ -96,7 +96,7 @@ export class RoutedLog implements LogReads {
 
   topic(name: string): ReadTopic {
     const { topicId, partitions } = this.#parts.view.knownTopic(name);
-    return { topicId, partitionCount: partitions.length };
+    return { topicId, partitionCount: partitions.length, lineageOf: (number) => partitions[number]?.lineage };
   }
 
   outage(topic: string, partition: number): BarnabasError | undefined {

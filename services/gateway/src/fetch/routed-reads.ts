@@ -184,6 +184,7 @@ export class RoutedReads implements PartitionReads {
       error: undefined,
       diverging: undefined,
       preferredReadReplica: undefined,
+      compacted: data.compacted,
     };
     if (!this.#sink(data.isFiltered === true ? { ...message, filtered: true } : message, release, work))
       this.#isBlocked = true;

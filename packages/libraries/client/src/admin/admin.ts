@@ -3,14 +3,18 @@
  * leaders, and group calls to the coordinators.
  */
 import { randomUUID } from 'node:crypto';
+import { present } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
+import type { Lineage } from '@barnabas/protocol';
 import { REQUEST_ID_HEADER } from '@barnabas/rpc';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { callLeaders } from '../cluster/leader-calls.js';
 import { addressOf } from '../cluster/broker-conversion.js';
+import { resolveLineage } from '../consumer/lineages.js';
 import { listOffsets } from '../consumer/list-offsets.js';
 import type { FoundOffset, OffsetQuery } from '../consumer/list-offsets.js';
+import type { TopicPartition } from '../records.js';
 import type {
   AdminCallOptions,
   AlterConfigs,
@@ -560,6 +564,24 @@ export class Admin {
   ): Promise<MirrorsDescription> {
     const request = { links: [...(options.links ?? [])] };
     return fromWireMirrors(await this.#admin((stub, call) => stub.describeMirrors(request, call), options));
+  }
+
+  /**
+   * Describes which logs each partition continues, in request order. Pass the result to `checkPosition`, to learn
+   * whether a position that is stored outside the cluster is still valid after a failover, a failback or a restore.
+   */
+  async describeLineages(
+    partitions: readonly TopicPartition[],
+    options: AdminCallOptions = {},
+  ): Promise<readonly Lineage[]> {
+    const described = await this.describeTopics([...new Set(partitions.map(({ topic }) => topic))], options);
+    const topics = new Map(described.map((topic) => [topic.name, topic]));
+    const timeoutMs = this.#timeoutMs(options);
+    return Promise.all(
+      partitions.map(({ topic, partition }) =>
+        resolveLineage(this.#router, present(topics.get(topic), 'a described topic'), partition, timeoutMs),
+      ),
+    );
   }
 
   /** Promotes, pauses or resumes the named mirror topics of a link, or all of them. Resolves with their names. */

@@ -2,16 +2,16 @@
  * Recognizes the topics in which the schema registry, SQL, streams applications and Connect keep their own state. To
  * the cluster they are ordinary topics, but user-facing lists hide them like internal topics.
  */
+import { STATE_TOPICS } from '@barnabas/protocol/shared-topic';
 import type { Admin } from './admin.js';
 
-const FIXED_NAMES = new Set(['_schemas', '_sql', 'connect-configs', 'connect-offsets', 'connect-status']);
 const STREAMS_SUFFIX = /-(?:changelog|repartition|KTABLE-FK-JOIN-SUBSCRIPTION-(?:REGISTRATION|RESPONSE)-\d{10}-topic)$/;
 /** Names that the streams library generates, and the application ids of SQL queries. */
 const GENERATED_NAMES = /-K(?:STREAM|TABLE)-|^sql-/;
 
 /** Whether the name alone identifies a support topic. */
 export function isSupportTopic(name: string): boolean {
-  return FIXED_NAMES.has(name) || (STREAMS_SUFFIX.test(name) && GENERATED_NAMES.test(name));
+  return STATE_TOPICS.has(name) || (STREAMS_SUFFIX.test(name) && GENERATED_NAMES.test(name));
 }
 
 /**

@@ -55,6 +55,8 @@ export interface MirrorPartitionDescription {
   readonly sourceEpochs: readonly { readonly leaderEpoch: number; readonly startOffset: number }[];
   /** The leader epoch that began with the promotion; -1 if the partition was never promoted. */
   readonly promotedLeaderEpoch: number;
+  /** The log end offset at the promotion, once the leader has recorded it. */
+  readonly promotedOffset?: number;
   /** The offset range that was truncated because it diverged from the source; undefined if that never happened. */
   readonly cut:
     | {
@@ -122,9 +124,10 @@ function fromWireTopic({ topic, topicId, source, state, partitions }: v1.MirrorT
     clusters,
     state: STATES.get(state) ?? 'unknown',
     partitions: partitions.map(
-      ({ sourceEpochs, promotedLeaderEpoch, cutOffset, cutEndOffset, cutLeaderEpoch = -1 }) => ({
+      ({ sourceEpochs, promotedLeaderEpoch, promotedOffset, cutOffset, cutEndOffset, cutLeaderEpoch = -1 }) => ({
         sourceEpochs,
         promotedLeaderEpoch,
+        ...(promotedOffset !== undefined && { promotedOffset }),
         cut: cutOffset < 0 ? undefined : { fromOffset: cutOffset, toOffset: cutEndOffset, leaderEpoch: cutLeaderEpoch },
       }),
     ),

@@ -4,7 +4,7 @@
  * follows.
  */
 
-import type { BarnabasError, CurrentLeader } from '@barnabas/protocol';
+import type { BarnabasError, CurrentLeader, v1 } from '@barnabas/protocol';
 
 /** A broker in the cluster metadata. */
 export interface BrokerNode {
@@ -30,6 +30,8 @@ export interface PartitionMetadata {
   readonly replicas: readonly number[];
   /** Broker ids of the in-sync replicas. */
   readonly isr: readonly number[];
+  /** Set if the topic is or was a mirror, or was restored from a backup. See `Admin.describeLineages`. */
+  readonly lineage?: v1.PartitionLineage | undefined;
 }
 
 /** A topic in the cluster metadata. */

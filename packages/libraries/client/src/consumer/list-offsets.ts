@@ -14,7 +14,7 @@ export type RemoteOffsetSpec = 'earliest-local' | 'latest-tiered' | 'earliest-pe
 
 /**
  * The offset to look up: either end of the log, the record with the highest timestamp (KIP-734), or the first record at
- * or after a timestamp or offset.
+ * or after a timestamp or offset, or the end of a leader epoch (KIP-320).
  */
 export type OffsetSpec =
   | 'earliest'
@@ -22,7 +22,8 @@ export type OffsetSpec =
   | 'max-timestamp'
   | RemoteOffsetSpec
   | { readonly timestamp: number }
-  | { readonly atOffset: number };
+  | { readonly atOffset: number }
+  | { readonly endOfEpoch: number };
 
 /** An offset to look up in a partition. */
 export interface OffsetQuery extends TopicPartition {
@@ -91,12 +92,13 @@ export async function listEachOffset(
 /** On the wire, an invalid number would request the first available record. */
 function check({ topic, partition, spec }: OffsetQuery): void {
   if (typeof spec !== 'object') return;
-  const value = 'atOffset' in spec ? spec.atOffset : spec.timestamp;
+  const [value, description] =
+    'endOfEpoch' in spec
+      ? [spec.endOfEpoch, 'a leader epoch must be a non-negative integer']
+      : 'atOffset' in spec
+        ? [spec.atOffset, 'an offset must be a non-negative integer']
+        : [spec.timestamp, 'a timestamp must be a non-negative integer in milliseconds'];
   if (Number.isSafeInteger(value) && value >= 0) return;
-  const description =
-    'atOffset' in spec
-      ? 'an offset must be a non-negative integer'
-      : 'a timestamp must be a non-negative integer in milliseconds';
   const prefix = `Cannot look up ${String(value)} in ${partitionName(topic, partition)}`;
   throw new BarnabasError('INVALID_REQUEST', `${prefix}: ${description}`);
 }
@@ -123,6 +125,7 @@ function toSpec(spec: OffsetSpec): v1.ListOffsetsEntry['spec'] {
     case 'earliest-pending-upload':
       return { $case: 'earliestPendingUpload', earliestPendingUpload: true };
     default:
+      if ('endOfEpoch' in spec) return { $case: 'endOfEpoch', endOfEpoch: spec.endOfEpoch };
       if ('atOffset' in spec) return { $case: 'atOffset', atOffset: spec.atOffset };
       return { $case: 'timestampMs', timestampMs: spec.timestamp };
   }

@@ -9,14 +9,14 @@
  */
 import type { Caller, StreamMemory } from '@barnabas/rpc';
 import type { Timer } from '@barnabas/common';
-import { BarnabasError } from '@barnabas/protocol';
-import type { v1 } from '@barnabas/protocol';
+import type { BarnabasError, v1 } from '@barnabas/protocol';
 import { backoffMs } from '../cluster/backoff.js';
 import type { ClusterRouter, LeaderEndpoint } from '../cluster/cluster-router.js';
 import { isUnreachable } from '../cluster/node-pool.js';
 import { CreditWindow } from './credit-window.js';
 import { LeaderFetchStream } from './leader-fetch-stream.js';
 import { PartitionFetcher } from './partition-fetcher.js';
+import { isBeingRestored, topicReplaced } from './replaced-topics.js';
 import type { FetchLimits, FetchListener, FetchPosition, PartitionToRead } from './partition-fetcher.js';
 
 /** Options of a `FetchSession`. */
@@ -151,14 +151,15 @@ export class FetchSession {
   }
 
   #route(fetcher: PartitionFetcher, nowMs: number): void {
-    const match = fetcher.match(this.#router.view.topic(fetcher.topic)?.topicId);
-    if (match === 'recreated') {
+    const topic = this.#router.view.topic(fetcher.topic);
+    const match = fetcher.match(topic?.topicId);
+    if (match === 'recreated' && topic !== undefined && !isBeingRestored(fetcher, topic)) {
       this.#closeFetcher(fetcher);
-      fetcher.fail(topicRecreated(fetcher));
+      fetcher.fail(topicReplaced(fetcher, topic));
       return;
     }
-    if (match === 'another') {
-      // Either the metadata is stale, or the topic was deleted and the group will revoke the partition.
+    if (match !== 'same') {
+      // The metadata is stale, or the topic was deleted and the group will revoke the partition, or a restore is running.
       fetcher.detach();
       this.#router.view.requestRefresh();
       this.#wakeAt(nowMs + this.#router.options.retryBackoffMaxMs);
@@ -350,13 +351,4 @@ export class FetchSession {
   #now(): number {
     return this.#router.environment.clock.monotonic();
   }
-}
-
-/** Reported like a log that diverged at offset 0. */
-function topicRecreated({ topic, partition, nextOffset }: PartitionFetcher): BarnabasError {
-  return new BarnabasError(
-    'OFFSET_OUT_OF_RANGE',
-    `Topic ${topic} was deleted and recreated. The records consumed from partition ${partition} up to offset ${nextOffset} no longer exist.`,
-    { topic, partition, divergingEpoch: -1, divergingOffset: 0 },
-  );
 }

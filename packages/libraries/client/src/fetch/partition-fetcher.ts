@@ -35,6 +35,8 @@ export interface FetchedData {
   readonly leaderEpoch: number;
   /** Whether the subscription's filter has been applied to the batches. */
   readonly isFiltered?: boolean;
+  /** How far compaction has come in the replica, if it was ever compacted. */
+  readonly compacted?: v1.CompactedOffsets | undefined;
   /** Releases the bytes, returning their credit to the window. Only the first call has an effect. */
   release(): void;
 }
@@ -282,6 +284,7 @@ export class PartitionFetcher {
       logStartOffset: response.logStartOffset,
       lastStableOffset: response.lastStableOffset,
       leaderEpoch: response.leaderEpoch,
+      compacted: response.compacted,
       release: () => {
         if (isReleased) return;
         isReleased = true;

@@ -40,6 +40,8 @@ export class SinkRun {
   readonly #put = new Map<string, TopicPartitionOffset>();
   readonly #committed = new Map<string, bigint>();
   readonly #owned = new Set<string>();
+  /** The lineage version with which each partition was opened. */
+  readonly #versions = new Map<string, GivenPartition & { readonly version: number }>();
   readonly #topics = new Set<string>();
   /** Partitions in which the task called `seek` during a call, so that the end of the batch is not their position. */
   readonly #sought = new Set<string>();
@@ -137,7 +139,26 @@ export class SinkRun {
 
   async #open(partitions: readonly GivenPartition[]): Promise<void> {
     for (const partition of partitions) this.#owned.add(formatPartition(partition));
-    await this.task.open?.(partitions);
+    if (this.task.open === undefined) return;
+    const lineages = await this.client.admin().describeLineages(partitions);
+    const given = partitions.map((partition, index) => {
+      const lineage = lineages[index];
+      if (lineage === undefined || partition.topicId === undefined) return partition;
+      if (lineage.topicId !== partition.topicId)
+        throw new Error(`Topic ${partition.topic} was recreated while it was being assigned, so the task must restart`);
+      this.#versions.set(formatPartition(partition), { ...partition, version: lineage.version });
+      return { ...partition, lineage };
+    });
+    await this.task.open(given);
+  }
+
+  /** The task stores the version that it was given with its offsets, so it must not read a later one. */
+  #checkVersions(): void {
+    for (const [name, { topic, topicId, partition, version }] of this.#versions) {
+      const current = this.client.router.view.topic(topic);
+      if (current?.topicId === topicId && (current?.partitions[partition]?.lineage?.version ?? 0) > version)
+        throw new Error(`Mirror ${name} was truncated to match its source, so the task must restart`);
+    }
   }
 
   async #revoke(partitions: readonly TopicPartition[]): Promise<void> {
@@ -150,6 +171,7 @@ export class SinkRun {
       this.#owned.delete(formatPartition(partition));
       this.#put.delete(formatPartition(partition));
       this.#committed.delete(formatPartition(partition));
+      this.#versions.delete(formatPartition(partition));
     }
     await this.task.close?.(partitions);
   }
@@ -163,6 +185,7 @@ export class SinkRun {
   }
 
   async #putAll(records: readonly ConsumerRecord[]): Promise<void> {
+    this.#checkVersions();
     const batch: SinkRecord[] = [];
     const passed = new Map<string, TopicPartitionOffset>();
     this.#sought.clear();

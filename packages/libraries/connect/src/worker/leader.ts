@@ -32,6 +32,8 @@ export interface LeaderParts extends Environment {
   readonly logger: Logger;
   readonly client: BarnabasClient;
   readonly settings: WorkerSettings;
+  /** The leader decides nothing while the stored state is mirrored from another cluster. */
+  readonly isStandby: () => boolean;
 }
 
 /** Interval at which the leader checks group membership. */
@@ -58,7 +60,7 @@ export class Leader {
 
   /** Re-evaluates the state after a change. */
   reconcile(): void {
-    if (this.#isEnded || !this.parts.members.isLeader) return;
+    if (this.#isEnded || !this.parts.members.isLeader || this.parts.isStandby()) return;
     this.#isDue = true;
     this.#pass ??= this.#runPasses().finally(() => (this.#pass = undefined));
   }

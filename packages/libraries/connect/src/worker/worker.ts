@@ -80,6 +80,8 @@ export class Worker {
   /** Pending final status writes of stopped tasks, which other workers wait for. */
   readonly #lastWords = new Set<Promise<void>>();
   #secretsVersion = 0;
+  /** Whether its topics are mirrors, so that the connectors in them belong to another cluster's workers. */
+  #isStandby = false;
   #isClosed = false;
 
   private constructor(
@@ -125,9 +127,12 @@ export class Worker {
       status: this.status,
       plugins: this.plugins,
       logger: this.#logger,
+      isStandby: () => this.#isStandby,
     });
     this.connectors.table.onChange(() => this.#onChange());
     this.status.table.onChange(() => this.#reconcile());
+    this.client.router.view.onChange(() => this.#checkStandby());
+    this.#checkStandby();
     this.#onChange();
     this.#secretWatch = watchSecret({
       what: 'worker secrets',
@@ -242,12 +247,26 @@ export class Worker {
     this.#leader.reconcile();
   }
 
+  #checkStandby(): void {
+    const { config, status } = this.settings.topics;
+    const isMirror = ({ name }: { readonly name: string }): boolean =>
+      this.client.router.view.topic(name)?.partitions[0]?.lineage?.isMirror === true;
+    const isStandby = this.#options.isDistributed && [config, status].some(isMirror);
+    if (isStandby === this.#isStandby) return;
+    this.#isStandby = isStandby;
+    if (isStandby) {
+      const action = 'none on a standby cluster; to fail over, run "barnabas mirrors promote"';
+      this.#logger.warn("This worker runs no tasks, because Connect's topics are mirrors", { action });
+    }
+    this.#onChange();
+  }
+
   // --- tasks ---
 
   #reconcile(): void {
     if (this.#isClosed) return;
     const wanted = new Map<string, DesiredTask | 'as it is'>();
-    for (const name of this.connectors.names()) this.#wantTasksOf(name, wanted);
+    for (const name of this.#isStandby ? [] : this.connectors.names()) this.#wantTasksOf(name, wanted);
     for (const [id, supervisor] of this.#tasks) if (!wanted.has(id)) supervisor.setDesired(undefined);
     for (const [id, task] of wanted) {
       if (task === 'as it is') continue;

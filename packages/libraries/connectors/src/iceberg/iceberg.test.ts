@@ -310,6 +310,20 @@ test('the Iceberg sink does not apply the offsets of a deleted topic to a recrea
   expect(await ids()).toEqual([0, 1, 2, 3, 4]);
 });
 
+test('after a failover, the Iceberg sink skips the records that it has, but not those that reuse lost offsets', async () => {
+  const lake = new FakeLakehouse();
+  const write = async (topicId: string, ...ids: number[]) => {
+    const { task } = await start(lake);
+    const lineage = { topicId, version: 0, ancestors: [{ topicId: 'west', version: 0, endOffset: 2 }] };
+    await task.open(PARTITIONS.map((item) => ({ ...item, topicId, lineage })));
+    await task.put(ids.map((id, offset) => record(offset, { id })));
+  };
+  await write('west', 0, 1, 2);
+  await write('east', 0, 1, 3);
+  await write('east', 0, 1, 3, 4);
+  expect((await lake.rows('lake.t')).map(({ id }) => id).sort()).toEqual([0, 1, 2, 3, 4]);
+});
+
 test('the Iceberg sink does not repeat a table commit whose response was lost', async () => {
   const lake = new FakeLakehouse();
   const { task } = await start(lake);

@@ -5,31 +5,43 @@
  * Other writers create snapshots without offsets, so the latest snapshot that has them applies. After that snapshot
  * expires, a table property provides its offsets.
  */
+import { resumePosition } from '@barnabas/connect';
+import type { GivenPartition } from '@barnabas/connect';
 import type { TableMetadata } from './metadata.js';
 import { currentSnapshot, snapshotOf } from './metadata.js';
 
 /**
  * The next offset of each partition, keyed by `TOPIC-PARTITION`. Each is also stored under `TOPIC-PARTITION@TOPICID`,
- * so that it is not applied to a topic with the same name and a different id.
+ * and the lineage version under `TOPIC-PARTITION#version`, so that it applies to a mirror but not to a recreated topic.
  */
 export type Offsets = ReadonlyMap<string, bigint>;
 
-/** Returns the current topic id of a partition, or undefined if it is unknown. */
-export type TopicIdOf = (place: string) => string | undefined;
+/** Returns an assigned partition by its key. */
+export type PartitionOf = (place: string) => GivenPartition | undefined;
 
 /** Named as in Iceberg's own sink, after the consumer group. */
 export const offsetsProperty = (connector: string): string => `kafka.connect.offsets.connect-${connector}`;
 
-export function storedOffsets(metadata: TableMetadata, property: string, topicIdOf: TopicIdOf): Offsets {
+/** The offsets of assigned partitions are moved to their current topics. */
+export function storedOffsets(metadata: TableMetadata, property: string, assigned: PartitionOf): Offsets {
   const offsets = new Map(offsetsIn(metadata, property));
-  for (const name of [...offsets.keys()]) {
+  for (const [name, offset] of [...offsets]) {
     const [place = '', topicId] = name.split('@');
-    const known = topicIdOf(place);
-    if (topicId === undefined || known === undefined || topicId === known) continue;
-    offsets.delete(name);
-    offsets.delete(place);
+    const partition = assigned(place);
+    if (topicId === undefined || partition?.topicId === undefined) continue;
+    const version = offsets.get(`${place}#version`);
+    const stored = { offset, topicId, version: version === undefined ? undefined : Number(version) };
+    const resumed = resumePosition(partition, stored);
+    for (const key of [name, place, `${place}#version`]) offsets.delete(key);
+    if (resumed.offset > 0n) setOffset(offsets, place, resumed.offset, partition);
   }
   return offsets;
+}
+
+function setOffset(offsets: Map<string, bigint>, place: string, offset: bigint, partition?: GivenPartition): void {
+  offsets.set(place, offset);
+  if (partition?.topicId !== undefined) offsets.set(`${place}@${partition.topicId}`, offset);
+  if (partition?.lineage !== undefined) offsets.set(`${place}#version`, BigInt(partition.lineage.version));
 }
 
 function offsetsIn(metadata: TableMetadata, property: string): Offsets {
@@ -46,12 +58,9 @@ function offsetsIn(metadata: TableMetadata, property: string): Offsets {
 }
 
 /** `next` holds the offsets that have changed since they were stored. */
-export function offsetsText(stored: Offsets, next: Offsets, topicIdOf: TopicIdOf): string {
+export function offsetsText(stored: Offsets, next: Offsets, assigned: PartitionOf): string {
   const offsets = new Map([...stored, ...next]);
-  for (const [place, offset] of next) {
-    const topicId = topicIdOf(place);
-    if (topicId !== undefined) offsets.set(`${place}@${topicId}`, offset);
-  }
+  for (const [place, offset] of next) setOffset(offsets, place, offset, assigned(place));
   return JSON.stringify(Object.fromEntries([...offsets].map(([name, offset]) => [name, Number(offset)])));
 }
 

@@ -148,13 +148,13 @@ export class IcebergSinkTask implements SinkTask {
     this.#sinceMs = undefined;
   }
 
-  readonly #topicIdOf = (place: string): string | undefined => this.#partitions.get(place)?.topicId;
+  readonly #assigned = (place: string): GivenPartition | undefined => this.#partitions.get(place);
 
   #table(name: string): TableWriter {
     const options = this.#requireOptions();
     let table = this.#tables.get(name);
     if (table === undefined)
-      this.#tables.set(name, (table = new TableWriter(parseTableName(name), options, this.#topicIdOf)));
+      this.#tables.set(name, (table = new TableWriter(parseTableName(name), options, this.#assigned)));
     return table;
   }
 

@@ -24,7 +24,7 @@ import type { DataFile, Manifest, ManifestEntry, PartitionValue } from './manife
 import { currentSchema, currentSnapshot, currentSpec, snapshotOf } from './metadata.js';
 import type { PartitionSpec, Snapshot, TableMetadata, TableSchema } from './metadata.js';
 import { offsetsText, storedOffsets } from './offsets.js';
-import type { Offsets, TopicIdOf } from './offsets.js';
+import type { Offsets, PartitionOf } from './offsets.js';
 import { partitionOf, specFor } from './partitions.js';
 import { evolved, merged, shapeOf } from './schema.js';
 import type { Shape } from './schema.js';
@@ -80,7 +80,7 @@ export class TableWriter {
   constructor(
     private readonly name: TableName,
     private readonly options: TableOptions,
-    private readonly topicIdOf: TopicIdOf,
+    private readonly assigned: PartitionOf,
   ) {}
 
   /** The approximate memory used by buffered rows. */
@@ -106,7 +106,7 @@ export class TableWriter {
   }
 
   #storedOffsetsOf(metadata: TableMetadata): Offsets {
-    return storedOffsets(metadata, this.options.offsetsProperty, this.topicIdOf);
+    return storedOffsets(metadata, this.options.offsetsProperty, this.assigned);
   }
 
   /** Returns the records that the table cannot hold, with the reasons. */
@@ -192,7 +192,7 @@ export class TableWriter {
     const location = `${metadataFolder(metadata)}/snap-${id}-${newId()}.avro`;
     const parentId = parent?.['snapshot-id'];
     await files.write(location, writeManifestList([...added, ...before], { id, parent: parentId, sequenceNumber }));
-    const offsets = offsetsText(stored, next, this.topicIdOf);
+    const offsets = offsetsText(stored, next, this.assigned);
     const snapshot: Snapshot = {
       'snapshot-id': id,
       ...(parentId === undefined ? {} : { 'parent-snapshot-id': parentId }),

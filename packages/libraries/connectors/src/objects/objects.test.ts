@@ -316,6 +316,24 @@ test('the object sink reads a topic that was recreated while no task ran from it
   expect(store.objects.get('topics/t/day=0/t+0+g1+0000000000-0000000000.json')).toBe('"c"\n');
 });
 
+test('the object sink resumes in a mirror, and overwrites no file with records that reuse lost offsets', async () => {
+  const store = new FailingStore();
+  const positions: number[] = [];
+  const begin = async (topicId: string, source: string, endOffset: number, knownTo?: number) => {
+    const task = await started(store, 1, (position) => positions.push(position));
+    const lineage = { topicId, version: 0, ancestors: [{ topicId: source, version: 0, endOffset }], knownTo };
+    await task.open([{ topic: 't', partition: 0, topicId, lineage }]);
+    return task;
+  };
+  await (await begin('west', '', 0)).put([record(0, 'a'), record(1, 'b')]);
+  await expect(begin('east', 'west', 2, 1)).rejects.toThrow('has not reached that offset');
+  await begin('east', 'west', 2);
+  await (await begin('north', 'east', 1)).put([record(1, 'c')]);
+  expect(positions).toEqual([2, 1]);
+  const files = [...store.objects].filter(([name]) => !name.includes('_offsets'));
+  expect(files.map(([, text]) => text).join('')).toBe('"a"\n"b"\n"c"\n');
+});
+
 test('a stalled sink task stops writing after another task has taken over its partition', async () => {
   const store = new FailingStore();
   const partitions = [{ topic: 't', partition: 0 }];

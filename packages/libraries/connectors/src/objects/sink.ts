@@ -6,12 +6,12 @@
  *   2. Before a range is written, `end` is set to its end offset. Afterwards, `next` advances to that offset.
  *   3. A task that takes over a partition resumes from `next`. If `end` is set, it repeats that range with the same
  *      bounds, so existing files are overwritten with identical content.
- *   4. If offsets restart or `topicId` changes, the topic was deleted and recreated. `generation` is incremented, and
- *      is part of the file names so that the old topic's files are not overwritten.
+ *   4. If offsets are reused, because the topic was recreated or lost records in a failover, `generation` is
+ *      incremented. It is part of the file names, so that the earlier files are not overwritten.
  *   5. The task also records itself as `owner`. A task that was suspended finds a different owner and stops writing.
  */
 import { randomUUID } from 'node:crypto';
-import { timeOfField } from '@barnabas/connect';
+import { resumePosition, timeOfField } from '@barnabas/connect';
 import type { GivenPartition, SinkRecord, SinkTask, SinkTaskContext, TopicPartitionOffset } from '@barnabas/connect';
 import { PartitionRotation } from './file-rotation.js';
 import type { FileRange, RotationRules } from './file-rotation.js';
@@ -50,6 +50,8 @@ interface Marker {
   readonly generation?: number;
   /** The id of the topic that the offsets belong to, if known. */
   readonly topicId?: string;
+  /** The version of that topic's lineage, if known. */
+  readonly version?: number;
   readonly owner?: string;
 }
 
@@ -77,7 +79,8 @@ export class ObjectsSinkTask implements SinkTask {
     for (const currentPartition of partitions) {
       const { topic, partition } = currentPartition;
       const text = (await store.get(this.#marker(topic, partition)))?.toString('utf8');
-      const marker = text === undefined ? undefined : markerForTopic(JSON.parse(text) as Marker, currentPartition);
+      const marker =
+        text === undefined ? undefined : markerForTopic(JSON.parse(text) as Marker, currentPartition, this.#context);
       const next = marker === undefined ? undefined : BigInt(marker.next);
       const bound = marker?.end === undefined ? undefined : BigInt(marker.end);
       const { generation = 0 } = marker ?? {};
@@ -208,8 +211,12 @@ export class ObjectsSinkTask implements SinkTask {
     if ((await store.get(name))?.toString('utf8') !== partition.marker) {
       throw new Error(`Another task has taken over writing the files of ${partition.topic}-${partition.partition}`);
     }
-    const { generation, topicId } = partition;
-    const whose = { ...(generation === 0 ? {} : { generation }), ...(topicId && { topicId }), owner: this.#owner };
+    const { generation, topicId, lineage } = partition;
+    const whose = {
+      ...(generation === 0 ? {} : { generation }),
+      ...(topicId && { topicId, version: lineage?.version }),
+      owner: this.#owner,
+    };
     const text = `${JSON.stringify({ next: marker.next, end: marker.end, ...whose })}\n`;
     await store.put(name, Buffer.from(text));
     partition.marker = text;
@@ -241,10 +248,10 @@ export class ObjectsSinkTask implements SinkTask {
   }
 }
 
-/** Returns the marker for the current topic, starting a new generation if the topic was recreated. */
-function markerForTopic(marker: Marker, { topicId }: GivenPartition): Marker {
-  const isOther = marker.topicId !== undefined && topicId !== undefined && marker.topicId !== topicId;
-  return isOther ? { next: '0', generation: (marker.generation ?? 0) + 1 } : marker;
+/** Returns the marker for the current topic, starting a new generation if its offsets are reused. */
+function markerForTopic(marker: Marker, partition: GivenPartition, context: SinkTaskContext | undefined): Marker {
+  const { offset, areOffsetsReused } = resumePosition(partition, { ...marker, offset: BigInt(marker.next) }, context);
+  return areOffsetsReused ? { next: String(offset), generation: (marker.generation ?? 0) + 1 } : marker;
 }
 
 function keyOf(topic: string, partition: number): string {

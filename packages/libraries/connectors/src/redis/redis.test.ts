@@ -94,6 +94,7 @@ class RedisServer {
         this.beforeExec?.();
         this.beforeExec = undefined;
         const isChanged = [...watched].some(([key, value]) => this.strings.get(key) !== value);
+        watched = new Map();
         return isChanged ? null : commands.map((command) => this.#run(command));
       } else if (queued !== undefined) queued.push(command);
       else return this.#run(command);
@@ -267,6 +268,20 @@ test('the Redis sink does not apply the offset of a deleted topic to a recreated
   expect(sought).toEqual([[8n], [8n], [0n]]);
   await (await start('two')).task.put([record(0, 'a', { n: 2 })]);
   expect([server.strings.get(OFFSET), (await start('two')).sought]).toEqual(['1', [1n]]);
+});
+
+test('the Redis sink keeps its offset in a mirror, up to the records that the mirror has', async () => {
+  const { uri } = await serve();
+  const { task, sought } = await startSink({ 'redis.uri': uri }, true, 'west');
+  await task.put([record(7, 'a', { n: 1 })]);
+  const open = (topicId: string, version: number, source: string, endOffset: number) => {
+    const lineage = { topicId, version, ancestors: [{ topicId: source, version: 0, endOffset }] };
+    return task.open?.([{ topic: 'jobs', partition: 0, topicId, lineage }]);
+  };
+  await open('east', 0, 'west', 8);
+  await open('east', 2, 'east', 5);
+  await open('east', 2, 'east', 3);
+  expect(sought).toEqual([8n, 5n, 5n]);
 });
 
 test('the Redis sink reports a record that Redis rejects if errors are tolerated, and otherwise fails and restarts there', async () => {

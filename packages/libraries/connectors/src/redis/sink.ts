@@ -3,12 +3,13 @@
  * transaction as the data. A task resumes from that offset, so data that the server lost in a crash is rewritten. The
  * offsets committed to the log apply only if the server has lost the stored offsets too.
  *
- * The topic id is stored with the offset, so a deleted topic's offset does not apply to a new topic with the same name.
+ * The topic id and lineage version are stored with the offset, so it applies to a mirror, but not to a recreated topic.
  *
  * If two tasks briefly hold the same partition, only one can write: the transaction fails if the offset has changed
  * since the task verified it.
  */
 import { VERSION } from '@barnabas/common/version';
+import { resumePosition } from '@barnabas/connect';
 import type {
   Connector,
   ConnectorConfig,
@@ -100,19 +101,34 @@ class RedisSinkTask implements SinkTask {
     return { context, connection };
   }
 
-  /**
-   * Resets the offset before storing the topic id. If interrupted, the next start sees an unrecorded topic and resets
-   * again.
-   */
+  /** Moves the stored offsets to the current topics. One transaction replaces an offset and its identity. */
   async #identify(partitions: readonly GivenPartition[]): Promise<void> {
-    const { connection } = this.#running;
-    const keyOf = (partition: TopicPartition): string => `${this.#offsetKey(partition)}:topic`;
-    const noted = (await connection.one('MGET', ...partitions.map(keyOf))) as readonly (Buffer | null)[];
+    const { connection, context } = this.#running;
+    const keysOf = (partition: TopicPartition): [string, string, string] => {
+      const key = this.#offsetKey(partition);
+      return [key, `${key}:topic`, `${key}:version`];
+    };
+    const noted = (await connection.one('MGET', ...partitions.flatMap(keysOf))) as readonly (Buffer | null)[];
     for (const [index, partition] of partitions.entries()) {
-      const [before, { topicId }] = [noted[index]?.toString(), partition];
-      if (topicId === undefined || topicId === before) continue;
-      if (before !== undefined) await connection.one('SET', this.#offsetKey(partition), '0');
-      await connection.one('SET', keyOf(partition), topicId);
+      const [offset, topicId, version] = noted.slice(3 * index, 3 * index + 3).map((value) => value?.toString());
+      const currentVersion = String(partition.lineage?.version ?? 0);
+      if (partition.topicId === undefined || (topicId === partition.topicId && version === currentVersion)) continue;
+      const stored = {
+        offset: BigInt(offset ?? 0),
+        topicId,
+        version: version === undefined ? undefined : Number(version),
+      };
+      const resumed = resumePosition(partition, stored, context);
+      const [offsetKey, topicKey, versionKey] = keysOf(partition);
+      const writes: Command[] = [
+        ['SET', topicKey, partition.topicId],
+        ['SET', versionKey, currentVersion],
+      ];
+      if (resumed.areOffsetsReused) writes.push(['SET', offsetKey, String(resumed.offset)]);
+      const replies = await connection.send([['MULTI'], ...writes, ['EXEC']]);
+      if (Array.isArray(replies.at(-1))) continue;
+      const failure = replies.find((reply) => reply instanceof RedisError);
+      throw failure ?? new Error(`Another task has written ${offsetKey}, so this task must restart`);
     }
   }
 

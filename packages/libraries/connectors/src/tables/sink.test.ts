@@ -1,4 +1,4 @@
-import type { SinkRecord } from '@barnabas/connect';
+import type { GivenPartition, SinkRecord } from '@barnabas/connect';
 import { isDataError as isMysqlDataError } from '../mysql/sink';
 import { isDataError } from '../postgres/connection';
 import { postgres } from '../postgres/sql';
@@ -93,7 +93,7 @@ test('the table sink splits an oversized batch, and reports only the records tha
   expect((await task.flush()).map(({ offset }) => offset)).toEqual([3n]);
 });
 
-test('the table sink does not apply the offset of a deleted topic to a recreated topic', async () => {
+test('the table sink does not apply the offset of a deleted topic to a recreated topic, but to a mirror', async () => {
   const rows = new Map([['t/0', '500']]);
   const database: SinkDatabase = {
     ...fakeDatabase([]),
@@ -108,7 +108,7 @@ test('the table sink does not apply the offset of a deleted topic to a recreated
       return Promise.resolve(1);
     },
   };
-  const begin = async (topicId: string) => {
+  const begin = async (topicId: string, lineage?: GivenPartition['lineage']) => {
     const sought: number[] = [];
     const task = new TableSinkTask(sinkKeys, () => Promise.resolve(database));
     await task.start(
@@ -120,12 +120,21 @@ test('the table sink does not apply the offset of a deleted topic to a recreated
         seek: (to) => sought.push(...to.map(({ offset }) => Number(offset))),
       },
     );
-    await task.open([{ topic: 't', partition: 0, topicId }]);
+    await task.open([{ topic: 't', partition: 0, topicId, ...(lineage && { lineage }) }]);
     return sought;
   };
   const [one, two] = ['kq3TBTI2S1-M_5z5d1ZIJA', 'x3bnM0oYQxqUAk6VJ9TbJQ'];
   expect([await begin(one), await begin(one), await begin(two), await begin(two)]).toEqual([[500], [500], [0], [0]]);
-  expect([...rows.keys()]).toEqual(['t/0', 't/-1']);
+  expect([...rows.keys()]).toEqual(['t/0', 't/-1', 't/-1000000000']);
+  // A failover, and then a failback that truncates the same topic.
+  rows.set('t/0', '40');
+  const continues = (topicId: string, version: number, endOffset: number) =>
+    begin(one, { topicId: one, version, ancestors: [{ topicId, version: 0, endOffset }] });
+  expect([await continues(two, 0, 40), await continues(one, 3, 30), await continues(one, 3, 20)]).toEqual([
+    [40],
+    [30],
+    [30],
+  ]);
 });
 
 test('the table sink warns once per binary column of text that looks like base64', async () => {

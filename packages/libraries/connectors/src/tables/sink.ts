@@ -3,13 +3,14 @@
  * offset and is updated in the same transaction as the rows. A task resumes from there, independently of the offsets
  * committed to the log. Configuration keys match Confluent's JDBC sink.
  *
- * The row for partition -1 - N holds a number that identifies the topic of partition N, so a deleted topic's offset
- * does not apply to a new topic with the same name.
+ * The row for partition -1 - N holds a number that identifies the topic of partition N, and the row for
+ * VERSION_ROWS - N holds its lineage version. The offset then applies to a mirror, but not to a recreated topic.
  *
  * If two tasks briefly hold the same partition, only one can write: each transaction starts by advancing the offset
  * from the value that the task expects. Tables are created and altered before the transaction, because DDL ends a
  * transaction in MySQL.
  */
+import { resumePosition } from '@barnabas/connect';
 import type {
   ConfigKey,
   ConnectorConfig,
@@ -142,6 +143,7 @@ const OFFSET_COLUMNS: readonly (readonly [string, 'string' | 'int32' | 'int64'])
   ['next_offset', 'int64'],
 ];
 const OFFSET_KEY = ['connector', 'topic', 'partition'];
+const VERSION_ROWS = -1_000_000_000;
 /** PostgreSQL and MySQL allow 65,535 parameters per statement. */
 const MAX_PARAMETERS = 60_000;
 
@@ -205,33 +207,41 @@ export class TableSinkTask implements SinkTask {
     for (const currentPartition of partitions) {
       const rowOfPartition = (partition: number): TopicPartitionOffset | undefined =>
         found.find((item) => item.topic === currentPartition.topic && item.partition === partition);
-      const known = rowOfPartition(currentPartition.partition);
-      const next = await this.#identify(
-        database,
-        currentPartition,
-        known,
-        rowOfPartition(-1 - currentPartition.partition),
-      );
+      const next = await this.#identify(database, currentPartition, rowOfPartition);
       if (next !== undefined) ownTopicPartitionOffsets.push(next);
     }
     for (const offset of ownTopicPartitionOffsets) this.#next.set(keyOf(offset), offset);
     if (ownTopicPartitionOffsets.length > 0) this.#context?.seek(ownTopicPartitionOffsets);
   }
 
-  /** Returns the offset that applies to the current topic, which may have been recreated. */
+  /** Returns the offset that applies to the current topic, which may be a mirror or may have been recreated. */
   async #identify(
     database: SinkDatabase,
-    { topic, partition, topicId }: GivenPartition,
-    known: TopicPartitionOffset | undefined,
-    noted: TopicPartitionOffset | undefined,
+    given: GivenPartition,
+    rowOf: (partition: number) => TopicPartitionOffset | undefined,
   ): Promise<TopicPartitionOffset | undefined> {
+    const { topic, partition, topicId, lineage } = given;
+    const known = rowOf(partition);
     if (topicId === undefined) return known;
     const identity = { topic, partition: -1 - partition, offset: numberOf(topicId) };
-    if (noted?.offset === identity.offset) return known;
-    const next = known === undefined || noted === undefined ? known : { ...known, offset: 0n };
+    const version = { topic, partition: VERSION_ROWS - partition, offset: BigInt(lineage?.version ?? 0) };
+    const [notedId, notedVersion] = [rowOf(identity.partition)?.offset, rowOf(version.partition)?.offset];
+    const candidates = [topicId, ...(lineage?.ancestors.map((ancestor) => ancestor.topicId) ?? [])];
+    const stored = {
+      topicId:
+        notedId === undefined ? undefined : (candidates.find((id) => numberOf(id) === notedId) ?? String(notedId)),
+      version: notedVersion === undefined ? undefined : Number(notedVersion),
+    };
+    const next = known && {
+      ...known,
+      offset: resumePosition(given, { ...stored, offset: known.offset }, this.#context).offset,
+    };
+    const changed = [identity, version, ...(next ? [next] : [])].filter(
+      (row) => rowOf(row.partition)?.offset !== row.offset,
+    );
+    if (changed.length === 0) return known;
     await database.transaction(async () => {
-      await this.#move(database, noted, identity);
-      if (known !== undefined && next !== known) await this.#move(database, known, { ...known, offset: 0n });
+      for (const row of changed) await this.#move(database, rowOf(row.partition), row);
     });
     return next;
   }

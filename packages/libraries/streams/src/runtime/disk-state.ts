@@ -24,6 +24,8 @@ export interface Position {
   readonly completeAt: number;
   /** Empty if unknown. */
   readonly topicId: string;
+  /** The version of the changelog's lineage. Default: 0. */
+  readonly version?: number;
 }
 
 const INITIAL_POSITION: Position = { nextOffset: 0, completeAt: 0, topicId: '' };
@@ -82,15 +84,17 @@ export class DiskState implements StateReader {
   }
 }
 
-function encode({ nextOffset, completeAt, topicId }: Position): Buffer {
+/** Earlier releases read an id with a version as another topic's, and restore the store. */
+function encode({ nextOffset, completeAt, topicId, version = 0 }: Position): Buffer {
   const numbers = Buffer.allocUnsafe(16);
   numbers.writeDoubleBE(nextOffset);
   numbers.writeDoubleBE(completeAt, 8);
-  return Buffer.concat([numbers, Buffer.from(topicId)]);
+  return Buffer.concat([numbers, Buffer.from(version === 0 ? topicId : `${topicId}:${version}`)]);
 }
 
 function decode(bytes: Buffer): Position {
   const nextOffset = bytes.readDoubleBE();
   if (bytes.length < 16) return { ...INITIAL_POSITION, nextOffset };
-  return { nextOffset, completeAt: bytes.readDoubleBE(8), topicId: bytes.toString('utf8', 16) };
+  const [topicId = '', version] = bytes.toString('utf8', 16).split(':');
+  return { nextOffset, completeAt: bytes.readDoubleBE(8), topicId, ...(version && { version: Number(version) }) };
 }

@@ -18,14 +18,14 @@ export const changelogName = (applicationId: string, store: string): string => `
 /** Fetches the changelog metadata that a task needs before restoration. */
 export async function describeChangelog(admin: Admin, { topic, partition }: TopicPartition): Promise<ChangelogInfo> {
   const resource = { type: 'topic', name: topic } as const;
-  const [[end], [described], configs] = await Promise.all([
+  const [[end], [lineage], configs] = await Promise.all([
     admin.listOffsets([{ topic, partition, spec: 'latest' }]),
-    admin.describeTopics([topic]),
+    admin.describeLineages([{ topic, partition }]),
     // If the application is not authorized to describe the configuration, assume the default.
     admin.describeConfigs([resource], { keys: [DELETE_RETENTION] }).catch(() => []),
   ]);
   const deleteRetentionMs = Number(configs[0]?.entries.find(({ key }) => key === DELETE_RETENTION)?.value ?? DAY_MS);
-  return { topicId: described?.topicId ?? '', endOffset: end?.offset ?? 0, deleteRetentionMs };
+  return { topicId: lineage?.topicId ?? '', lineage, endOffset: end?.offset ?? 0, deleteRetentionMs };
 }
 
 /** Translates between topic names in the topology and in the cluster. */

@@ -16,6 +16,7 @@ import { DiskState } from './disk-state.js';
 import { describeChangelog, changelogName, sourceTopics, taskCount } from './internal-topics.js';
 import type { PartitionCounts, TopicNames } from './internal-topics.js';
 import { MigratedStateCleaner } from './state-cleanup.js';
+import { isContinuedBy } from './restore.js';
 import type { CopyPosition, RestoreProgress, StreamsOptions } from './options.js';
 import type { Changelogs } from './restore.js';
 import { storeLocation } from './running-task.js';
@@ -153,11 +154,11 @@ export class LocalState {
       if (topic === undefined) continue;
       if (!existing.has(name)) return Number.POSITIVE_INFINITY;
       const state = await DiskState.open(await stores.open(storeLocation(this.directory, taskId, name)));
-      const { nextOffset, topicId } = state.position;
+      const { position } = state;
       await state.close();
       const facts = await (source === undefined ? this.changelogs : this.sources.topics).describe({ topic, partition });
-      if (nextOffset === 0 || topicId !== facts.topicId) return Number.POSITIVE_INFINITY;
-      lag += await this.#countRecords({ topic, partition }, nextOffset, facts.endOffset);
+      if (position.nextOffset === 0 || !isContinuedBy(facts, position)) return Number.POSITIVE_INFINITY;
+      lag += await this.#countRecords({ topic, partition }, position.nextOffset, facts.endOffset);
     }
     return lag;
   }

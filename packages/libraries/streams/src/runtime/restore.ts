@@ -1,5 +1,6 @@
 /** Restores an on-disk store to the end of its changelog and, for a standby replica, keeps it up to date. */
-import type { Consumer, ConsumerBatch, TopicPartition } from '@barnabas/client';
+import { checkPosition } from '@barnabas/client';
+import type { Consumer, ConsumerBatch, Lineage, TopicPartition } from '@barnabas/client';
 import { deferred, sleep } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
 import { StreamsError } from '../errors.js';
@@ -8,6 +9,8 @@ import type { DiskState, Position } from './disk-state.js';
 /** Changelog metadata needed to restore a store. */
 export interface ChangelogInfo {
   readonly topicId: string;
+  /** Default: the topic continues no other. */
+  readonly lineage?: Lineage | undefined;
   /**
    * Includes open transactions, because the previous owner may have committed them and died before the markers were
    * written.
@@ -57,10 +60,10 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
     const [first] = await raceWithAbort(reader.beginningOffsets([from]), signal);
     const logStart = first?.offset ?? 0;
     let requestedAt = changelogs.now();
-    const { topicId, ...facts } = await raceWithAbort(changelogs.describe(from), signal);
-    let { endOffset, deleteRetentionMs } = facts;
-    if (!canContinue(state.position, { topicId, endOffset, deleteRetentionMs }, logStart, requestedAt))
-      await state.reset();
+    const facts = await raceWithAbort(changelogs.describe(from), signal);
+    const log = { topicId: facts.topicId, version: facts.lineage?.version ?? 0 };
+    let { endOffset } = facts;
+    if (!canContinue(state.position, facts, logStart, requestedAt)) await state.reset();
     const startOffset = Math.max(state.position.nextOffset, logStart);
     // Keep the old completion time until the end is reached, because tombstones that the store needs may be compacted
     // meanwhile.
@@ -76,14 +79,14 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
       restoration.onPosition?.(done);
       if (done >= endOffset && !isComplete) {
         completeAt = requestedAt;
-        await state.write([], { nextOffset: done, completeAt, topicId });
+        await state.write([], { nextOffset: done, completeAt, ...log });
         isComplete = true;
         progress(endOffset);
       }
       if (isComplete && !isStandby) return;
       if (isComplete && changelogs.now() - requestedAt >= REFRESH_MS) {
         requestedAt = changelogs.now();
-        ({ endOffset, deleteRetentionMs } = await raceWithAbort(changelogs.describe(from), signal));
+        ({ endOffset } = await raceWithAbort(changelogs.describe(from), signal));
         isComplete = false;
       }
       if (next === undefined) {
@@ -100,14 +103,14 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
       const { records, nextOffset } = read.value;
       if (restoration.replay === undefined) {
         const entries = records.map(({ key, value }) => ({ key: key ?? Buffer.alloc(0), value }));
-        await state.write(entries, { nextOffset, completeAt, topicId });
+        await state.write(entries, { nextOffset, completeAt, ...log });
         done = nextOffset;
       } else {
         replay ??= await restoration.replay();
         const end = endOffset;
         done = Math.min(nextOffset, end);
         const earlier = records.filter(({ offset }) => offset < end);
-        await replay(earlier, { nextOffset: done, completeAt, topicId });
+        await replay(earlier, { nextOffset: done, completeAt, ...log });
       }
       if (!isComplete) progress(done);
       next = batches.next();
@@ -131,10 +134,17 @@ export function positionOf(reader: Consumer, partition: TopicPartition): number 
  * that the store lacks, or may have compacted away tombstones for keys that the store still holds.
  */
 function canContinue(position: Position, changelog: ChangelogInfo, startOffset: number, now: number): boolean {
-  const { nextOffset, completeAt, topicId } = position;
+  const { nextOffset, completeAt } = position;
   if (nextOffset === 0) return true;
   const isWithin = nextOffset >= startOffset && nextOffset <= changelog.endOffset;
-  return isWithin && topicId === changelog.topicId && now - completeAt < changelog.deleteRetentionMs;
+  return isWithin && isContinuedBy(changelog, position) && now - completeAt < changelog.deleteRetentionMs;
+}
+
+/** Whether the changelog has the committed records that the store was built from, also after a failover or failback. */
+export function isContinuedBy({ topicId, lineage }: ChangelogInfo, position: Position): boolean {
+  const stored = { topicId: position.topicId, version: position.version ?? 0, offset: position.nextOffset };
+  const result = checkPosition(lineage ?? { topicId, version: 0, ancestors: [] }, stored);
+  return result.kind === 'valid' && result.isStable;
 }
 
 /** Keeps an unresponsive cluster from blocking shutdown. */

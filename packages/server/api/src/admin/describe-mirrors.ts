@@ -9,8 +9,8 @@ import { mapPaced } from '@barnabas/common/system';
 import { InvariantError } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallContext, Connector } from '@barnabas/rpc';
-import type { MetadataImage, MetadataSource, TopicImage } from '@barnabas/metadata';
-import { assertLoaded, mirrorSourceMessage, mirrorTopicMessage } from '@barnabas/metadata';
+import type { MetadataImage, MetadataSource, PartitionImage, TopicImage } from '@barnabas/metadata';
+import { assertLoaded, divergenceOf, mirrorSourceMessage, mirrorTopicMessage } from '@barnabas/metadata';
 import { callBroker, isForwarded } from '../forwarding.js';
 
 export type LinkStatus = Pick<v1.MirrorLink, 'sourceClusterId' | 'problems' | 'commitsAgeMs'>;
@@ -111,13 +111,20 @@ function describeTopic({ id: topicId, name: topic, mirror, partitions }: TopicIm
       topicId,
       state,
       source: mirrorSourceMessage(mirror),
-      partitions: partitions.map(({ mirror: at }) => ({
-        sourceEpochs: (at?.sourceEpochs ?? []).map((epoch) => ({ ...epoch })),
-        promotedLeaderEpoch: at?.promotedLeaderEpoch ?? -1,
-        cutOffset: at?.cut?.offset ?? -1,
-        cutEndOffset: at?.cut?.endOffset ?? -1,
-        cutLeaderEpoch: at?.cut?.leaderEpoch ?? -1,
-      })),
+      partitions: partitions.map(describePartition),
     },
   ];
+}
+
+function describePartition({ mirror: state }: PartitionImage): v1.MirrorPartition {
+  const cut = divergenceOf(state);
+  const promotedOffset = state?.promotion?.offset ?? -1;
+  return {
+    sourceEpochs: (state?.sourceEpochs ?? []).map((epoch) => ({ ...epoch })),
+    promotedLeaderEpoch: state?.promotedLeaderEpoch ?? -1,
+    cutOffset: cut?.offset ?? -1,
+    cutEndOffset: cut?.endOffset ?? -1,
+    cutLeaderEpoch: cut?.leaderEpoch ?? -1,
+    ...(promotedOffset >= 0 && { promotedOffset }),
+  };
 }

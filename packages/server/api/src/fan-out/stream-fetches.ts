@@ -161,7 +161,7 @@ class Reader implements Candidate, TailReader {
   }
 
   deliver(tail: SharedTail, chunk: TailChunk): void {
-    const { nextOffset, highWatermark, logStartOffset, lastStableOffset, leaderEpoch } = chunk.state;
+    const { nextOffset, highWatermark, logStartOffset, lastStableOffset, leaderEpoch, compacted } = chunk.state;
     if (tail !== this.#tail || nextOffset <= this.offset) return;
     try {
       const isAligned = this.offset === chunk.from;
@@ -173,7 +173,16 @@ class Reader implements Candidate, TailReader {
       }
       this.offset = nextOffset;
       if (batches.length > 0) this.#lastEpoch = chunk.work.lastEpoch;
-      const data = { batches, nextOffset, highWatermark, logStartOffset, lastStableOffset, leaderEpoch, release };
+      const data = {
+        batches,
+        nextOffset,
+        highWatermark,
+        logStartOffset,
+        lastStableOffset,
+        leaderEpoch,
+        compacted,
+        release,
+      };
       this.listener.onData(data, isAligned ? chunk.work : undefined);
     } catch (error) {
       // One stream's failure must not end the round for the others.

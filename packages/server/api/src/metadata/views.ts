@@ -6,6 +6,7 @@ import {
   clientEndpointOf,
   isDamagedReplica,
   isInternalTopic,
+  lineageMessage,
   lostReplicaMessages,
   topicNameProblem,
 } from '@barnabas/metadata';
@@ -31,6 +32,7 @@ export function topicMessage(topic: TopicImage): v1.Topic {
       removingReplicas: [...state.removingReplicas],
       partitionEpoch: state.partitionEpoch,
       lostReplicas: lostReplicaMessages(state.lostReplicas?.filter(isDamagedReplica)),
+      ...(topic.mirror && { lineage: lineageMessage(topic, state) }),
     })),
     error: undefined,
   };

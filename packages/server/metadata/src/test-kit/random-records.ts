@@ -152,5 +152,18 @@ function randomLists(random: Random) {
 function randomMirror(random: Random): internal.MirrorPartitionState {
   const sourceEpochs = [{ leaderEpoch: random.below(3), startOffset: random.below(9) }].slice(random.below(2));
   const cut = random.below(2) === 0 ? undefined : { offset: 3, endOffset: 5, leaderEpoch: 1 };
-  return { sourceEpochs, promotedLeaderEpoch: random.below(3) - 1, cut };
+  const promotedLeaderEpoch = random.below(3) - 1;
+  if (promotedLeaderEpoch < 1) return { sourceEpochs, promotedLeaderEpoch, cut, ancestors: [] };
+  return {
+    sourceEpochs,
+    promotedLeaderEpoch,
+    cut: cut && { ...cut, matchesTo: 4 },
+    divergence: cut,
+    ancestors: [
+      { topicId: 'source', version: 0 },
+      { topicId: 'origin', version: 2, endOffset: 4, stableOffset: 3 },
+    ],
+    promotion: { offset: 5, stableOffset: 4 },
+    sourceCompactedTo: 2,
+  };
 }

@@ -1,5 +1,6 @@
 /** Copies the records and settings of topics, up to the end offsets that they had when the copy began. */
 import type { Admin, BarnabasClient, TopicDescription } from '@barnabas/client';
+import { resolveLineage } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
 import type { CommandContext } from '../command-context.js';
 import { startProgressBar } from '../terminal/progress-bar.js';
@@ -88,6 +89,11 @@ async function copyTopic(copy: TopicsCopy, topic: TopicDescription, ends: readon
   // No worker may outlive the directory's lock.
   await Promise.allSettled(workers);
   await Promise.all(workers);
+  for (const [partition, backup] of partitions.entries()) {
+    if (topic.partitions[partition]?.lineage === undefined) continue;
+    const { version, ancestors } = await resolveLineage(client.router, topic, partition);
+    partitions[partition] = { ...backup, lineage: { version, ancestors: [...ancestors] } };
+  }
   const factors = topic.partitions.map(({ replicas, removingReplicas }) => replicas.length - removingReplicas.length);
   return {
     name,

@@ -9,6 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Admin, BarnabasClient, ClusterDescription } from '@barnabas/client';
 import { compareHistories } from '@barnabas/metadata';
+import { isRestoreLink } from '@barnabas/protocol';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
 import type { BackupDirectory } from './backup-directory.js';
@@ -18,7 +19,7 @@ import { expireGenerations } from './expiry.js';
 import { DEFAULT_KEEP_MS, segmentsOf } from './generation.js';
 import type { Generation } from './generation.js';
 import { upgradeLegacy } from './legacy-backup.js';
-import { isRestoreLink, LINK } from './restore-link.js';
+import { LINK } from './restore-link.js';
 
 export interface BackupOptions {
   readonly adopt: boolean;

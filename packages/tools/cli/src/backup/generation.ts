@@ -12,6 +12,13 @@ const segment = z.object({
   endOffset: z.number(),
 });
 
+const ancestor = z.object({
+  topicId: z.string(),
+  version: z.number(),
+  endOffset: z.number().optional(),
+  stableOffset: z.number().optional(),
+});
+
 const partition = z.object({
   startOffset: z.number(),
   endOffset: z.number(),
@@ -20,6 +27,8 @@ const partition = z.object({
   lastBatch: z.object({ crc: z.number(), leaderEpoch: z.number(), recordCount: z.number() }).optional(),
   /** The transactions of a compacted topic that are open at `endOffset`. */
   openTransactions: z.array(z.object({ producerId: z.number(), firstOffset: z.number() })).optional(),
+  /** The logs that the partition continued, if it was a mirror or restored. A restored partition continues them too. */
+  lineage: z.object({ version: z.number(), ancestors: z.array(ancestor) }).optional(),
 });
 
 const topic = clusterStateSchema.shape.topics.element.extend({

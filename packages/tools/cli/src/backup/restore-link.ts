@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { Admin, BarnabasClient } from '@barnabas/client';
-import { errorFromProto, v1 } from '@barnabas/protocol';
+import { RESTORE_LINK, errorFromProto, v1 } from '@barnabas/protocol';
 import { waitUntilDone } from '../actions/wait.js';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
@@ -13,10 +13,9 @@ import { STALL_TIMEOUT_MS } from './copy-partition.js';
 import type { TopicBackup } from './generation.js';
 
 /** The link of a whole restore. */
-export const LINK = 'barnabas-backup';
+export const LINK = RESTORE_LINK;
 export const linkOfTopic = (name: string): string =>
   `${LINK}-${createHash('sha256').update(name).digest('hex').slice(0, 12)}`;
-export const isRestoreLink = (link: string): boolean => link.replace(/-[0-9a-f]{12}$/, '') === LINK;
 
 /** A server in this process. */
 export interface RecordSource {

@@ -24,7 +24,8 @@ interface Records {
   read(topic: string, segment: Segment): Promise<Buffer>;
 }
 
-const epochOf = ({ lastBatch }: PartitionBackup): number => Math.max(0, lastBatch?.leaderEpoch ?? 0);
+const epochOf = ({ lastBatch, lineage }: PartitionBackup): number =>
+  Math.max(0, lastBatch?.leaderEpoch ?? 0, lineage?.version ?? 0);
 const unknownTopic = (name: string): BarnabasError =>
   new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} is not being restored`);
 
@@ -110,7 +111,12 @@ async function firstTimestamp(directory: BackupDirectory, { segments, startOffse
 function describe(name: string, topic: TopicBackup | undefined): v1.Topic {
   if (topic === undefined) return v1.Topic.create({ name, error: errorToProto(unknownTopic(name)) });
   const here = { leader: NODE_ID, replicas: [NODE_ID], isr: [NODE_ID] };
-  const partitions = topic.partitions.map((one, partition) => ({ partition, leaderEpoch: epochOf(one), ...here }));
+  const partitions = topic.partitions.map((one, partition) => ({
+    partition,
+    leaderEpoch: epochOf(one),
+    lineage: one.lineage,
+    ...here,
+  }));
   return v1.Topic.create({ name, topicId: topic.topicId, partitions });
 }
 

@@ -1,5 +1,13 @@
 /** Validates a Consume request and resolves its start and end offsets in each partition. */
-import { BarnabasError, checkFilter, checkMaxRecordBytes, errorFromProto, noSuchPartition } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  checkFilter,
+  checkMaxRecordBytes,
+  checkPosition,
+  errorFromProto,
+  lineageFrom,
+  noSuchPartition,
+} from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { LogReads, ReadTopic } from './port.js';
 
@@ -42,13 +50,7 @@ function checkStart(position: v1.StartPosition['position']): void {
 }
 
 function checkPositions(request: v1.ConsumeRequest, positions: v1.ConsumePositions, topic: ReadTopic): void {
-  if (positions.topicId !== '' && positions.topicId !== topic.topicId) {
-    throw new BarnabasError(
-      'INCONSISTENT_TOPIC_ID',
-      `Cannot resume reading topic ${request.topic}: the positions are for topic id ${positions.topicId}, but it has been recreated with id ${topic.topicId}. Read it without positions.`,
-      { topic: request.topic },
-    );
-  }
+  if (positions.topicId !== '' && positions.topicId !== topic.topicId) checkContinued(request.topic, positions, topic);
   checkStart(positions.defaultStart?.position);
   const [wanted, seen] = [new Set(request.partitions), new Set<number>()];
   for (const { partition, offset } of positions.partitions) {
@@ -60,6 +62,38 @@ function checkPositions(request: v1.ConsumeRequest, positions: v1.ConsumePositio
     }
     checkStart({ $case: 'offset', offset });
     seen.add(partition);
+  }
+}
+
+/** Positions from another topic are valid in its mirror or restored copy. */
+function checkContinued(name: string, { topicId, partitions }: v1.ConsumePositions, topic: ReadTopic): void {
+  // A partition that the copy lacks is reported like any other unknown partition.
+  const existing = partitions.filter(({ partition }) => partition < topic.partitionCount);
+  for (const { partition, offset } of [{ partition: 0, offset: 0 }, ...existing]) {
+    const message = topic.lineageOf?.(partition);
+    const result = checkPosition(lineageFrom(topic.topicId, message), { topicId, offset });
+    if (result.kind === 'valid') continue;
+    if (result.kind === 'diverged') {
+      throw new BarnabasError(
+        'OFFSET_OUT_OF_RANGE',
+        `Cannot resume reading ${name}-${partition} at offset ${offset}: this copy of the topic has the same records only up to offset ${result.offset}. The later ones were lost in a failover or restore. Resume at offset ${result.offset}.`,
+        { topic: name, partition, offset, divergingOffset: result.offset },
+      );
+    }
+    if (message?.isRecording === true && result.kind === 'pending')
+      throw new BarnabasError(
+        'LEADER_NOT_AVAILABLE',
+        `The promotion of topic ${name} is not complete. Retry the call.`,
+      );
+    const reason =
+      result.kind === 'pending'
+        ? `it is a copy with id ${topic.topicId}, whose promotion is not recorded below metadata.version 13. Omit topic_id to keep the offsets`
+        : `it has been recreated with id ${topic.topicId}. Read it without positions`;
+    throw new BarnabasError(
+      'INCONSISTENT_TOPIC_ID',
+      `Cannot resume reading topic ${name}: the positions are for topic id ${topicId}, but ${reason}.`,
+      { topic: name },
+    );
   }
 }
 

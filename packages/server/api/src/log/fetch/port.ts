@@ -45,6 +45,8 @@ export interface ReadLimits {
 export interface ReadTopic {
   readonly topicId: string;
   readonly partitionCount: number;
+  /** Undefined unless the topic is or was a mirror. */
+  readonly lineageOf?: (partition: number) => v1.PartitionLineage | undefined;
 }
 
 export interface OffsetLookup {

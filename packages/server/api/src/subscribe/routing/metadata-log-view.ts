@@ -15,6 +15,7 @@ import {
   isLoaded,
   notLoadedError,
   isInternalTopic,
+  lineageMessage,
   nodeEndpointOf,
   topicNameProblem,
 } from '@barnabas/metadata';
@@ -196,6 +197,7 @@ function topicMetadata(image: TopicImage): TopicMetadata {
       leaderEpoch: state.leaderEpoch,
       replicas: state.replicas,
       isr: state.isr,
+      ...(image.mirror && { lineage: lineageMessage(image, state) }),
     })),
   };
 }

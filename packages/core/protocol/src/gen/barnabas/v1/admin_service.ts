@@ -1042,7 +1042,11 @@ export interface MirrorPartition {
    * The leader epoch that started with that truncation, which distinguishes one truncation from another; -1 if never
    * truncated.
    */
-  cutLeaderEpoch?: number | undefined;
+  cutLeaderEpoch?:
+    | number
+    | undefined;
+  /** The log end offset at the promotion. Absent until the leader has recorded it, which requires metadata.version 13. */
+  promotedOffset?: number | undefined;
 }
 
 /** A leader epoch of the source. */
@@ -7032,7 +7036,14 @@ export const MirrorTopic = {
 };
 
 function createBaseMirrorPartition(): MirrorPartition {
-  return { sourceEpochs: [], promotedLeaderEpoch: 0, cutOffset: 0, cutEndOffset: 0, cutLeaderEpoch: undefined };
+  return {
+    sourceEpochs: [],
+    promotedLeaderEpoch: 0,
+    cutOffset: 0,
+    cutEndOffset: 0,
+    cutLeaderEpoch: undefined,
+    promotedOffset: undefined,
+  };
 }
 
 export const MirrorPartition = {
@@ -7051,6 +7062,9 @@ export const MirrorPartition = {
     }
     if (message.cutLeaderEpoch !== undefined) {
       writer.uint32(40).int32(message.cutLeaderEpoch);
+    }
+    if (message.promotedOffset !== undefined) {
+      writer.uint32(48).int64(message.promotedOffset);
     }
     return writer;
   },
@@ -7097,6 +7111,13 @@ export const MirrorPartition = {
 
           message.cutLeaderEpoch = reader.int32();
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.promotedOffset = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -7116,6 +7137,7 @@ export const MirrorPartition = {
     message.cutOffset = object.cutOffset ?? 0;
     message.cutEndOffset = object.cutEndOffset ?? 0;
     message.cutLeaderEpoch = object.cutLeaderEpoch ?? undefined;
+    message.promotedOffset = object.promotedOffset ?? undefined;
     return message;
   },
 };

@@ -435,6 +435,10 @@ export interface FetchResponse {
   filtered?:
     | boolean
     | undefined;
+  /** How far compaction has come in the replica. Absent if it was never compacted, and from earlier releases. */
+  compacted?:
+    | CompactedOffsets
+    | undefined;
   /**
    * Marks a server heartbeat, sent when the stream has been idle for the heartbeat interval: the request header
    * `barnabas-heartbeat-interval-ms`, 15,000 ms by default. Skip it. For a client that sent no such header it
@@ -558,7 +562,8 @@ export interface ConsumePositions {
   partitions: ConsumePosition[];
   /**
    * The topic's id; always set in responses. If the topic has been deleted and created again, a request with the old id
-   * fails with INCONSISTENT_TOPIC_ID. Empty in a request: the topic that has the name now.
+   * fails with INCONSISTENT_TOPIC_ID. The id of a topic that this one mirrors or was restored from is accepted; a
+   * position beyond their common records is OFFSET_OUT_OF_RANGE. Empty in a request: the topic that has the name now.
    */
   topicId: string;
   /**
@@ -767,6 +772,14 @@ export interface ReadKeyResponse {
   endOffset: number;
   /** Absent on success. */
   error: Error | undefined;
+}
+
+/** The compacted part of a log. A reader that keeps a copy uses it to detect that it has missed a tombstone. */
+export interface CompactedOffsets {
+  /** No key has more than one record below this offset. */
+  compactedTo: number;
+  /** Tombstones below this offset may have been removed. */
+  tombstonesExpiredTo: number;
 }
 
 function createBaseProduceRequest(): ProduceRequest {
@@ -2197,6 +2210,7 @@ function createBaseFetchResponse(): FetchResponse {
     throttleTimeMs: undefined,
     more: undefined,
     filtered: undefined,
+    compacted: undefined,
     heartbeat: undefined,
   };
 }
@@ -2244,6 +2258,9 @@ export const FetchResponse = {
     }
     if (message.filtered !== undefined) {
       writer.uint32(112).bool(message.filtered);
+    }
+    if (message.compacted !== undefined) {
+      CompactedOffsets.encode(message.compacted, writer.uint32(122).fork()).ldelim();
     }
     if (message.heartbeat !== undefined) {
       writer.uint32(800).bool(message.heartbeat);
@@ -2356,6 +2373,13 @@ export const FetchResponse = {
 
           message.filtered = reader.bool();
           continue;
+        case 15:
+          if (tag !== 122) {
+            break;
+          }
+
+          message.compacted = CompactedOffsets.decode(reader, reader.uint32());
+          continue;
         case 100:
           if (tag !== 800) {
             break;
@@ -2395,6 +2419,9 @@ export const FetchResponse = {
       ? FetchResponseList.fromPartial(object.more)
       : undefined;
     message.filtered = object.filtered ?? undefined;
+    message.compacted = (object.compacted !== undefined && object.compacted !== null)
+      ? CompactedOffsets.fromPartial(object.compacted)
+      : undefined;
     message.heartbeat = object.heartbeat ?? undefined;
     return message;
   },
@@ -4076,6 +4103,62 @@ export const ReadKeyResponse = {
     message.nextOffset = object.nextOffset ?? 0;
     message.endOffset = object.endOffset ?? 0;
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    return message;
+  },
+};
+
+function createBaseCompactedOffsets(): CompactedOffsets {
+  return { compactedTo: 0, tombstonesExpiredTo: 0 };
+}
+
+export const CompactedOffsets = {
+  encode(message: CompactedOffsets, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.compactedTo !== 0) {
+      writer.uint32(8).int64(message.compactedTo);
+    }
+    if (message.tombstonesExpiredTo !== 0) {
+      writer.uint32(16).int64(message.tombstonesExpiredTo);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): CompactedOffsets {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseCompactedOffsets();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.compactedTo = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.tombstonesExpiredTo = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<CompactedOffsets>): CompactedOffsets {
+    return CompactedOffsets.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CompactedOffsets>): CompactedOffsets {
+    const message = createBaseCompactedOffsets();
+    message.compactedTo = object.compactedTo ?? 0;
+    message.tombstonesExpiredTo = object.tombstonesExpiredTo ?? 0;
     return message;
   },
 };

@@ -71,6 +71,50 @@ export interface Partition {
    * until ElectLeaders with UNCLEAN accepts the loss.
    */
   lostReplicas: LostReplica[];
+  /**
+   * The logs that this partition continues. Absent if the topic was never a mirror and was not restored from a backup,
+   * and from earlier releases.
+   */
+  lineage?: PartitionLineage | undefined;
+}
+
+/** The logs whose records a partition has at the same offsets. A position that was taken in one of them is valid here. */
+export interface PartitionLineage {
+  /**
+   * Increases when the partition is truncated to match its source; 0 if it never was. Store it with a position, next to
+   * the topic id.
+   */
+  version: number;
+  /** The partition's source, the logs that the source continues, and earlier versions of the partition itself. */
+  ancestors: AncestorLog[];
+  /** The topic is a mirror that has not been promoted, so it may not have all records of its ancestors yet. */
+  isMirror: boolean;
+  /**
+   * Set while the offset of the promotion is not recorded. No ancestor then extends beyond the end of the leader epoch
+   * before this one, which ListOffsets returns for `end_of_epoch`.
+   */
+  promotedLeaderEpoch?:
+    | number
+    | undefined;
+  /** With `promoted_leader_epoch`: the leader is about to record the offset, as it does from metadata.version 13 on. */
+  isRecording?: boolean | undefined;
+}
+
+/** A log that a partition continues. */
+export interface AncestorLog {
+  /** The id of its topic, which may be in another cluster. */
+  topicId: string;
+  /** Its last lineage version to which this entry applies. */
+  version: number;
+  /** The first offset at which the two logs may differ; absent while the partition follows the ancestor. */
+  endOffset?:
+    | number
+    | undefined;
+  /**
+   * Transactions with records below this offset have the same outcome in both logs; absent while the partition follows
+   * the ancestor, and 0 if unknown.
+   */
+  stableOffset?: number | undefined;
 }
 
 /** A replica that has lost records. */
@@ -423,6 +467,7 @@ function createBasePartition(): Partition {
     removingReplicas: [],
     partitionEpoch: 0,
     lostReplicas: [],
+    lineage: undefined,
   };
 }
 
@@ -467,6 +512,9 @@ export const Partition = {
     }
     for (const v of message.lostReplicas) {
       LostReplica.encode(v!, writer.uint32(82).fork()).ldelim();
+    }
+    if (message.lineage !== undefined) {
+      PartitionLineage.encode(message.lineage, writer.uint32(90).fork()).ldelim();
     }
     return writer;
   },
@@ -598,6 +646,13 @@ export const Partition = {
 
           message.lostReplicas.push(LostReplica.decode(reader, reader.uint32()));
           continue;
+        case 11:
+          if (tag !== 90) {
+            break;
+          }
+
+          message.lineage = PartitionLineage.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -622,6 +677,176 @@ export const Partition = {
     message.removingReplicas = object.removingReplicas?.map((e) => e) || [];
     message.partitionEpoch = object.partitionEpoch ?? 0;
     message.lostReplicas = object.lostReplicas?.map((e) => LostReplica.fromPartial(e)) || [];
+    message.lineage = (object.lineage !== undefined && object.lineage !== null)
+      ? PartitionLineage.fromPartial(object.lineage)
+      : undefined;
+    return message;
+  },
+};
+
+function createBasePartitionLineage(): PartitionLineage {
+  return { version: 0, ancestors: [], isMirror: false, promotedLeaderEpoch: undefined, isRecording: undefined };
+}
+
+export const PartitionLineage = {
+  encode(message: PartitionLineage, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.version !== 0) {
+      writer.uint32(8).int32(message.version);
+    }
+    for (const v of message.ancestors) {
+      AncestorLog.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.isMirror !== false) {
+      writer.uint32(24).bool(message.isMirror);
+    }
+    if (message.promotedLeaderEpoch !== undefined) {
+      writer.uint32(32).int32(message.promotedLeaderEpoch);
+    }
+    if (message.isRecording !== undefined) {
+      writer.uint32(40).bool(message.isRecording);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PartitionLineage {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePartitionLineage();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.version = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.ancestors.push(AncestorLog.decode(reader, reader.uint32()));
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.isMirror = reader.bool();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.promotedLeaderEpoch = reader.int32();
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.isRecording = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PartitionLineage>): PartitionLineage {
+    return PartitionLineage.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PartitionLineage>): PartitionLineage {
+    const message = createBasePartitionLineage();
+    message.version = object.version ?? 0;
+    message.ancestors = object.ancestors?.map((e) => AncestorLog.fromPartial(e)) || [];
+    message.isMirror = object.isMirror ?? false;
+    message.promotedLeaderEpoch = object.promotedLeaderEpoch ?? undefined;
+    message.isRecording = object.isRecording ?? undefined;
+    return message;
+  },
+};
+
+function createBaseAncestorLog(): AncestorLog {
+  return { topicId: "", version: 0, endOffset: undefined, stableOffset: undefined };
+}
+
+export const AncestorLog = {
+  encode(message: AncestorLog, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.topicId !== "") {
+      writer.uint32(10).string(message.topicId);
+    }
+    if (message.version !== 0) {
+      writer.uint32(16).int32(message.version);
+    }
+    if (message.endOffset !== undefined) {
+      writer.uint32(24).int64(message.endOffset);
+    }
+    if (message.stableOffset !== undefined) {
+      writer.uint32(32).int64(message.stableOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): AncestorLog {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseAncestorLog();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.topicId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.version = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.endOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.stableOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<AncestorLog>): AncestorLog {
+    return AncestorLog.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AncestorLog>): AncestorLog {
+    const message = createBaseAncestorLog();
+    message.topicId = object.topicId ?? "";
+    message.version = object.version ?? 0;
+    message.endOffset = object.endOffset ?? undefined;
+    message.stableOffset = object.stableOffset ?? undefined;
     return message;
   },
 };

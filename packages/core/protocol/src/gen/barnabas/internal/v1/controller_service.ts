@@ -9,6 +9,7 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { CreateTopicsResult, DiskScrub, MirrorSource, NodeVersion, SourceEpoch } from "../../v1/admin_service.js";
 import { Error } from "../../v1/error.js";
+import { AncestorLog } from "../../v1/metadata_service.js";
 import { Endpoint, FeatureRange, MetadataRecord } from "./metadata_record.js";
 
 /** Asks the controller to watch a broker's connection. */
@@ -604,7 +605,28 @@ export interface AlterMirrorPartitionRequest {
   /** The leader's log end offset, used to report a truncation. */
   logEndOffset: number;
   /** The source topic, if the metadata log does not have its id yet; otherwise absent. */
-  source?: MirrorSource | undefined;
+  source?:
+    | MirrorSource
+    | undefined;
+  /**
+   * Replaces the partition's ancestors, unless it is empty. This and the following fields are ignored below
+   * metadata.version 13.
+   */
+  ancestors: AncestorLog[];
+  /** How far the source is compacted, if the copy begins now. */
+  sourceCompactedTo?:
+    | number
+    | undefined;
+  /** With `cut_offset`: the logs match up to this later offset, but the records are copied again. */
+  matchesTo?:
+    | number
+    | undefined;
+  /** The log end offset at the promotion. If it is set, the topic must be promoted, and nothing else is updated. */
+  promotedOffset?:
+    | number
+    | undefined;
+  /** With `promoted_offset`: the first offset of the earliest transaction that was open then. */
+  promotedStableOffset?: number | undefined;
 }
 
 /** Confirms that the update is committed. */
@@ -4018,6 +4040,11 @@ function createBaseAlterMirrorPartitionRequest(): AlterMirrorPartitionRequest {
     cutOffset: undefined,
     logEndOffset: 0,
     source: undefined,
+    ancestors: [],
+    sourceCompactedTo: undefined,
+    matchesTo: undefined,
+    promotedOffset: undefined,
+    promotedStableOffset: undefined,
   };
 }
 
@@ -4049,6 +4076,21 @@ export const AlterMirrorPartitionRequest = {
     }
     if (message.source !== undefined) {
       MirrorSource.encode(message.source, writer.uint32(74).fork()).ldelim();
+    }
+    for (const v of message.ancestors) {
+      AncestorLog.encode(v!, writer.uint32(82).fork()).ldelim();
+    }
+    if (message.sourceCompactedTo !== undefined) {
+      writer.uint32(88).int64(message.sourceCompactedTo);
+    }
+    if (message.matchesTo !== undefined) {
+      writer.uint32(96).int64(message.matchesTo);
+    }
+    if (message.promotedOffset !== undefined) {
+      writer.uint32(104).int64(message.promotedOffset);
+    }
+    if (message.promotedStableOffset !== undefined) {
+      writer.uint32(112).int64(message.promotedStableOffset);
     }
     return writer;
   },
@@ -4123,6 +4165,41 @@ export const AlterMirrorPartitionRequest = {
 
           message.source = MirrorSource.decode(reader, reader.uint32());
           continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.ancestors.push(AncestorLog.decode(reader, reader.uint32()));
+          continue;
+        case 11:
+          if (tag !== 88) {
+            break;
+          }
+
+          message.sourceCompactedTo = longToNumber(reader.int64() as Long);
+          continue;
+        case 12:
+          if (tag !== 96) {
+            break;
+          }
+
+          message.matchesTo = longToNumber(reader.int64() as Long);
+          continue;
+        case 13:
+          if (tag !== 104) {
+            break;
+          }
+
+          message.promotedOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 14:
+          if (tag !== 112) {
+            break;
+          }
+
+          message.promotedStableOffset = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4148,6 +4225,11 @@ export const AlterMirrorPartitionRequest = {
     message.source = (object.source !== undefined && object.source !== null)
       ? MirrorSource.fromPartial(object.source)
       : undefined;
+    message.ancestors = object.ancestors?.map((e) => AncestorLog.fromPartial(e)) || [];
+    message.sourceCompactedTo = object.sourceCompactedTo ?? undefined;
+    message.matchesTo = object.matchesTo ?? undefined;
+    message.promotedOffset = object.promotedOffset ?? undefined;
+    message.promotedStableOffset = object.promotedStableOffset ?? undefined;
     return message;
   },
 };
@@ -5113,7 +5195,7 @@ export const ControllerServiceDefinition = {
     },
     /**
      * Stores state about the source of a mirror partition that future leaders need. Errors: STALE_BROKER_EPOCH,
-     * FENCED_LEADER_EPOCH, UNKNOWN_TOPIC_ID, INVALID_REQUEST (the topic is not currently a mirror).
+     * FENCED_LEADER_EPOCH, UNKNOWN_TOPIC_ID, INVALID_REQUEST (the topic is not in the required state).
      */
     alterMirrorPartition: {
       name: "AlterMirrorPartition",

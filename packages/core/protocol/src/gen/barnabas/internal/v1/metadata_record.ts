@@ -8,6 +8,7 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { MirrorSource, MirrorState, SourceEpoch } from "../../v1/admin_service.js";
+import { AncestorLog } from "../../v1/metadata_service.js";
 
 /** The type of resource that a configuration entry belongs to. The numbers match barnabas.v1.ConfigResourceType. */
 export enum ConfigRecordResourceType {
@@ -227,7 +228,29 @@ export interface MirrorPartitionState {
   /** The leader epoch in which the partition first accepted producer writes after promotion; -1 if it was not promoted. */
   promotedLeaderEpoch: number;
   /** The last truncation; absent if there was none. */
-  cut?: MirrorCut | undefined;
+  cut?:
+    | MirrorCut
+    | undefined;
+  /** The source and the logs that it continues; empty if the source has no lineage. Requires metadata.version 13. */
+  ancestors: AncestorLog[];
+  /** Where the partition was promoted. Requires metadata.version 13. */
+  promotion?:
+    | MirrorPromotion
+    | undefined;
+  /** How far the source was compacted when the copy began. Requires metadata.version 13. */
+  sourceCompactedTo?:
+    | number
+    | undefined;
+  /** If `cut` has `matches_to`: the last truncation of records that the source lacks. Requires metadata.version 13. */
+  divergence?: MirrorCut | undefined;
+}
+
+/** The point of a promotion. Both offsets are -1 from the promotion until the leader has reported them. */
+export interface MirrorPromotion {
+  /** The log end offset. */
+  offset: number;
+  /** The first offset of the earliest transaction that the promotion aborted, or else `offset`; 0 if unknown. */
+  stableOffset: number;
 }
 
 /**
@@ -241,6 +264,11 @@ export interface MirrorCut {
   endOffset: number;
   /** The leader epoch that begins with the truncation. */
   leaderEpoch: number;
+  /**
+   * Set if the records from `offset` to this offset are copied again although they match the source's. Requires
+   * metadata.version 13.
+   */
+  matchesTo?: number | undefined;
 }
 
 /** A replica that has lost records. */
@@ -1657,7 +1685,15 @@ export const PartitionRecord = {
 };
 
 function createBaseMirrorPartitionState(): MirrorPartitionState {
-  return { sourceEpochs: [], promotedLeaderEpoch: 0, cut: undefined };
+  return {
+    sourceEpochs: [],
+    promotedLeaderEpoch: 0,
+    cut: undefined,
+    ancestors: [],
+    promotion: undefined,
+    sourceCompactedTo: undefined,
+    divergence: undefined,
+  };
 }
 
 export const MirrorPartitionState = {
@@ -1670,6 +1706,18 @@ export const MirrorPartitionState = {
     }
     if (message.cut !== undefined) {
       MirrorCut.encode(message.cut, writer.uint32(26).fork()).ldelim();
+    }
+    for (const v of message.ancestors) {
+      AncestorLog.encode(v!, writer.uint32(34).fork()).ldelim();
+    }
+    if (message.promotion !== undefined) {
+      MirrorPromotion.encode(message.promotion, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.sourceCompactedTo !== undefined) {
+      writer.uint32(48).int64(message.sourceCompactedTo);
+    }
+    if (message.divergence !== undefined) {
+      MirrorCut.encode(message.divergence, writer.uint32(58).fork()).ldelim();
     }
     return writer;
   },
@@ -1702,6 +1750,34 @@ export const MirrorPartitionState = {
 
           message.cut = MirrorCut.decode(reader, reader.uint32());
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.ancestors.push(AncestorLog.decode(reader, reader.uint32()));
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.promotion = MirrorPromotion.decode(reader, reader.uint32());
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.sourceCompactedTo = longToNumber(reader.int64() as Long);
+          continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.divergence = MirrorCut.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1719,12 +1795,76 @@ export const MirrorPartitionState = {
     message.sourceEpochs = object.sourceEpochs?.map((e) => SourceEpoch.fromPartial(e)) || [];
     message.promotedLeaderEpoch = object.promotedLeaderEpoch ?? 0;
     message.cut = (object.cut !== undefined && object.cut !== null) ? MirrorCut.fromPartial(object.cut) : undefined;
+    message.ancestors = object.ancestors?.map((e) => AncestorLog.fromPartial(e)) || [];
+    message.promotion = (object.promotion !== undefined && object.promotion !== null)
+      ? MirrorPromotion.fromPartial(object.promotion)
+      : undefined;
+    message.sourceCompactedTo = object.sourceCompactedTo ?? undefined;
+    message.divergence = (object.divergence !== undefined && object.divergence !== null)
+      ? MirrorCut.fromPartial(object.divergence)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseMirrorPromotion(): MirrorPromotion {
+  return { offset: 0, stableOffset: 0 };
+}
+
+export const MirrorPromotion = {
+  encode(message: MirrorPromotion, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.offset !== 0) {
+      writer.uint32(8).int64(message.offset);
+    }
+    if (message.stableOffset !== 0) {
+      writer.uint32(16).int64(message.stableOffset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): MirrorPromotion {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseMirrorPromotion();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.offset = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.stableOffset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<MirrorPromotion>): MirrorPromotion {
+    return MirrorPromotion.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<MirrorPromotion>): MirrorPromotion {
+    const message = createBaseMirrorPromotion();
+    message.offset = object.offset ?? 0;
+    message.stableOffset = object.stableOffset ?? 0;
     return message;
   },
 };
 
 function createBaseMirrorCut(): MirrorCut {
-  return { offset: 0, endOffset: 0, leaderEpoch: 0 };
+  return { offset: 0, endOffset: 0, leaderEpoch: 0, matchesTo: undefined };
 }
 
 export const MirrorCut = {
@@ -1737,6 +1877,9 @@ export const MirrorCut = {
     }
     if (message.leaderEpoch !== 0) {
       writer.uint32(24).int32(message.leaderEpoch);
+    }
+    if (message.matchesTo !== undefined) {
+      writer.uint32(32).int64(message.matchesTo);
     }
     return writer;
   },
@@ -1769,6 +1912,13 @@ export const MirrorCut = {
 
           message.leaderEpoch = reader.int32();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.matchesTo = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1786,6 +1936,7 @@ export const MirrorCut = {
     message.offset = object.offset ?? 0;
     message.endOffset = object.endOffset ?? 0;
     message.leaderEpoch = object.leaderEpoch ?? 0;
+    message.matchesTo = object.matchesTo ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,85 @@
+/**
+ * Compares a partition's log with its promoted mirror, which it is about to follow. Retention may have removed the
+ * records around the promotion from either log. Protocol: docs/protocols/mirroring.md, section 4.
+ */
+import type { Admin, MirrorPartitionDescription, OffsetSpec } from '@barnabas/client';
+import type { PartitionLog } from '@barnabas/log';
+import type { SourceEpochImage } from '@barnabas/metadata';
+
+type LocalLog = Pick<PartitionLog, 'endOffsetForEpoch' | 'logStartOffset' | 'logEndOffset'>;
+
+/** The promoted partition. */
+export interface PromotedPartition {
+  readonly admin: Pick<Admin, 'listOffsets' | 'describeConfigs'>;
+  readonly place: { readonly topic: string; readonly topicId: string; readonly partition: number };
+  /** Undefined if the promoted topic has no such partition. */
+  readonly state: MirrorPartitionDescription | undefined;
+}
+
+export interface CommonPart {
+  /** The logs may differ from this offset on. */
+  readonly endOffset: number;
+  /** The source's leader epoch of the last common record, or -1 if unknown. */
+  readonly leaderEpoch: number;
+}
+
+/** The logs match up to the promotion, or up to an unclean election here that the mirror never learned about. */
+export async function commonPart(log: LocalLog, source: PromotedPartition): Promise<CommonPart> {
+  const { sourceEpochs = [], promotedLeaderEpoch = -1, promotedOffset } = source.state ?? {};
+  const lastEpoch = sourceEpochs.at(-1);
+  // The partition was added on one side only, or its mirror never received a record.
+  if (lastEpoch === undefined || promotedLeaderEpoch < 1) return { endOffset: 0, leaderEpoch: -1 };
+  const end = await find(source, { endOfEpoch: promotedLeaderEpoch - 1 });
+  // Once retention has passed an unrecorded promotion, it is only known to follow the start of the last mirrored epoch.
+  const isKnown = promotedOffset !== undefined || end.offset > (await find(source, 'earliest')).offset;
+  const promotedAt = promotedOffset ?? (isKnown ? end.offset : Math.min(end.offset, lastEpoch.startOffset));
+  const endOffset = commonEnd(log, sourceEpochs, promotedAt);
+  return { endOffset, leaderEpoch: endOffset === end.offset ? end.leaderEpoch : -1 };
+}
+
+/** The first offset at which the logs differ, based on the leader epochs that the mirror recorded from this log. */
+export function commonEnd(log: LocalLog, epochs: readonly SourceEpochImage[], promotedAt: number): number {
+  let end = promotedAt;
+  for (const { leaderEpoch, startOffset } of [...epochs].reverse()) {
+    // Deleted records cannot be compared, and do not need to be.
+    if (end <= log.logStartOffset) return end;
+    if (startOffset >= end) continue;
+    const localEnd = log.endOffsetForEpoch(leaderEpoch);
+    // An epoch that was entirely truncated has nothing in common, and the previous one may be truncated too.
+    if (localEnd?.leaderEpoch === leaderEpoch) return Math.min(end, localEnd.endOffset);
+    end = startOffset;
+  }
+  return Math.min(end, log.logEndOffset);
+}
+
+/**
+ * The source's log start, if the source retains records that this log has deleted below `commonEnd`, as after its
+ * retention was raised during the outage. Records that the source is about to delete too are not worth a new copy.
+ */
+export async function startOfMissingRecords(
+  log: Pick<PartitionLog, 'logStartOffset' | 'config'>,
+  source: PromotedPartition,
+  { endOffset: commonEnd, nowMs }: { readonly endOffset: number; readonly nowMs: number },
+): Promise<number | undefined> {
+  const missingTo = Math.min(log.logStartOffset, commonEnd);
+  if (missingTo === 0) return undefined;
+  const start = (await find(source, 'earliest')).offset;
+  if (start >= missingTo) return undefined;
+  const [described] = await source.admin.describeConfigs([{ type: 'topic', name: source.place.topic }]);
+  const setting = (name: string): string => described?.entries.find(({ key }) => key === name)?.value ?? '';
+  const limit = (name: string): number => (setting('cleanup.policy').includes('delete') ? Number(setting(name)) : -1);
+  const [retentionMs, retentionBytes] = [limit('retention.ms'), limit('retention.bytes')];
+  if (retentionBytes >= 0 && log.config.retentionBytes >= retentionBytes) return undefined;
+  const { offset } = await find(source, {
+    timestamp: retentionMs < 0 ? 0 : Math.max(0, Math.floor(nowMs - retentionMs)),
+  });
+  return offset >= 0 && offset < missingTo ? start : undefined;
+}
+
+async function find(
+  { admin, place }: PromotedPartition,
+  spec: OffsetSpec,
+): Promise<{ readonly offset: number; readonly leaderEpoch: number }> {
+  const [found] = await admin.listOffsets([{ ...place, spec }]);
+  return found ?? { offset: -1, leaderEpoch: -1 };
+}
