@@ -111,6 +111,13 @@ export class LogState {
     this.transactions.appended(header, outcome);
   }
 
+  /** Gives replayed producers the ages that they had in another state of this log, unless their histories differ. */
+  restoreProducerAges(known: LogState): void {
+    const last = Math.min(known.logEndOffset, this.logEndOffset) - 1;
+    if (last >= this.#logStartOffset && known.epochs.epochAt(last) !== this.epochs.epochAt(last)) return;
+    this.producers.restoreAges(known.producers.entries(), known.logEndOffset, this.transactions);
+  }
+
   /** Closes the active segment. The result lists up to `summaries` segments, and must be encoded before the next append. */
   closeSegment(summaries = SUMMARIES): SegmentEnd {
     const timeIndex = [...this.segments.active.timeIndex.entries];

@@ -90,6 +90,7 @@ function modifyAndRecover(
         if (recovered.defect !== undefined) throw recovered.defect.error;
         await storage.recordTruncation(runsFrom(log.state, recovered.state.logEndOffset));
         assert(log.state.logEndOffset === endBefore, 'nothing may be appended during truncation');
+        recovered.state.restoreProducerAges(log.state);
         log.state = recovered.state;
         log.state.segments.estimateAppendTimes(log.environment.clock.now());
         await log.tier.cutTo(log.state.logEndOffset);

@@ -49,6 +49,10 @@ export interface Continuation {
   readonly hasCreateTime: boolean;
 }
 
+interface OpenTransactions {
+  isOpen(producerId: number): boolean;
+}
+
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
 
 /** Sequences wrap from 2^31-1 to 0. */
@@ -60,6 +64,8 @@ export class ProducerStates {
   readonly #entries = new Map<number, ProducerEntry>();
   /** Each producer's entry as of its last transaction with batches in this log. Segment ends do not store it. */
   readonly #ended = new Map<number, ProducerEntry>();
+  /** The offset of each producer's last coordinator marker that this object has applied. */
+  readonly #markerOffsets = new Map<number, number>();
   /** Caches `expiredRequestsEndOffset`. Appends cannot lower it. */
   #expiredRequestsEndOffset: number | undefined;
   /**
@@ -108,6 +114,7 @@ export class ProducerStates {
       if (isCoordinatorsMarker(header) && entry !== undefined && entry.batches.length > 0) {
         this.#ended.set(header.producerId, entry);
       }
+      if (isCoordinatorsMarker(header)) this.#markerOffsets.set(header.producerId, header.baseOffset);
       if (header.baseOffset < this.#recentRequestsOffset && isRequestProducer(header.producerId)) {
         this.#recentRequestsOffset = header.baseOffset;
       }
@@ -116,14 +123,34 @@ export class ProducerStates {
   }
 
   /** Expires inactive producers, except those with an open transaction. */
-  expire(now: number, expirationMs: number, transactions?: { isOpen(producerId: number): boolean }): void {
+  expire(now: number, expirationMs: number, transactions?: OpenTransactions): void {
     for (const [producerId, entry] of this.#entries) {
       const retentionMs = isRequestProducer(producerId) ? Math.min(expirationMs, REQUEST_MEMORY_MS) : expirationMs;
       if (now - entry.lastSeenMs < retentionMs || transactions?.isOpen(producerId) === true) continue;
-      this.#entries.delete(producerId);
-      this.#ended.delete(producerId);
-      if (isRequestProducer(producerId)) this.#requestExpired(entry.batches.at(-1)?.lastOffset ?? -1);
+      this.#remove(entry);
     }
+  }
+
+  /**
+   * Restores the ages that a replay has lost, since it counts every batch as just appended. `known` are the entries that
+   * the same log had at `endOffset`. A producer that had written by then and is not among them had expired.
+   */
+  restoreAges(known: Iterable<ProducerEntry>, endOffset: number, transactions: OpenTransactions): void {
+    const before = new Map(Array.from(known, (entry) => [entry.producerId, entry]));
+    for (const [producerId, entry] of this.#entries) {
+      const earlier = before.get(producerId);
+      const lastOffset = Math.max(entry.batches.at(-1)?.lastOffset ?? -1, this.#markerOffsets.get(producerId) ?? -1);
+      if (lastOffset >= endOffset || transactions.isOpen(producerId)) continue;
+      if (earlier === undefined) this.#remove(entry);
+      else this.#entries.set(producerId, { ...entry, lastSeenMs: Math.min(entry.lastSeenMs, earlier.lastSeenMs) });
+    }
+  }
+
+  #remove({ producerId, batches }: ProducerEntry): void {
+    this.#entries.delete(producerId);
+    this.#ended.delete(producerId);
+    this.#markerOffsets.delete(producerId);
+    if (isRequestProducer(producerId)) this.#requestExpired(batches.at(-1)?.lastOffset ?? -1);
   }
 
   /** An offset below which all request ids have expired. */

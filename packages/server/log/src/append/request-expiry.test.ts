@@ -1,4 +1,4 @@
-/** The expiry of request ids on a replica that catches up. */
+/** The expiry of request ids on a replica that catches up, restarts or truncates its log. */
 import {
   FIRST_CONTENT_SEQUENCE,
   FIRST_REQUEST_PRODUCER_ID,
@@ -6,7 +6,7 @@ import {
   readBatchHeader,
   setProducerState,
 } from '@barnabas/protocol';
-import { batchOf, World } from '../test-support.js';
+import { batchOf, turn, World } from '../test-support.js';
 import { ProducerStates } from './producer-states.js';
 
 test('a new replica tracks only the request ids that its leader tracks, whatever their timestamps', async () => {
@@ -68,3 +68,28 @@ test('neither a long series nor a restart makes a new replica track expired requ
     expect(states.expiredRequestsEndOffset(4)).toBe(2);
   }
 });
+
+test.each(['a crash', 'a crash that outdates the checkpoint', 'a truncation'])(
+  'expired producers stay expired after %s, and later ones are kept',
+  async (event) => {
+    const world = new World({ limits: { journalBytes: 1_000_000, producerIdExpirationMs: REQUEST_MEMORY_MS } });
+    let log = await world.open();
+    const append = (producerId: number, value = 'order') =>
+      world.append(log, [value], { producerId, producerEpoch: 0, baseSequence: 0 }).stable;
+    for (const producerId of [7, FIRST_REQUEST_PRODUCER_ID]) await append(producerId);
+    for (let round = 0; round < 100; round++) {
+      world.time.advance(100);
+      await turn();
+    }
+    world.time.advance(REQUEST_MEMORY_MS);
+    log.expireProducers(world.time.now());
+    await append(8, event.includes('outdates') ? 'x'.repeat(300_000) : 'order');
+    await world.append(log, ['last']).stable;
+    if (event === 'a truncation') await log.truncateTo(3);
+    else {
+      world.crash();
+      log = await world.open();
+    }
+    expect(log.producers().map(({ producerId }) => producerId)).toEqual([8]);
+  },
+);

@@ -158,6 +158,7 @@ export class LogOpener {
     const isReclaimed = outcome === 'resumed' && (expected.state?.isReclaimed ?? true);
     storage.truncated = expected.truncated ?? [];
     const log = new StoredPartitionLog(partition, config, environment, { ...checkpoint, state, isReclaimed });
+    log.expireProducers(environment.clock.now());
     try {
       await log.openKeyIndex();
       if (expected.isUnverified === true) await storage.checkpoint({ isUnverified: false });
@@ -246,6 +247,8 @@ async function readDatabase(
     if (options.acceptLoss !== true && highWatermark > 0 && expected.doubt !== undefined)
       await verifyFirstBatch(storage, Math.max(logStartOffset, localStartOffset));
     const found = await recover(storage, logStartOffset, environment.clock.now());
+    // A checkpoint that no longer matches the files, as in a copied directory, still shows what had expired.
+    if (expected.state !== undefined) found.state.restoreProducerAges(LogState.from(expected.state.state));
     const startOffset = Math.max(found.state.logStartOffset, localStartOffset);
     const returned =
       findTruncatedInState(truncated, found.state, startOffset) ??
