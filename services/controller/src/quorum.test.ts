@@ -165,7 +165,7 @@ test('DescribeNodes lists the followers of every controller, and no version for 
   expect(nodes.slice(0, 3).map(({ version }) => version)).toEqual([BUILD_VERSION, BUILD_VERSION, '']);
 });
 
-test('a restarted controller gives a new gateway no metadata until it has caught up with the quorum', async () => {
+test('a restarted controller gives a starting gateway or broker no metadata until it has caught up with the quorum', async () => {
   const client = new ControllerClient({ connector, controllers: new ControllerDirectory(voters), ...environment });
   const { metadataOffset } = await create(client, 'before');
   await (await follow(1)).waitFor((image) => image.offset >= metadataOffset, 30_000);
@@ -173,12 +173,15 @@ test('a restarted controller gives a new gateway no metadata until it has caught
   await start(1);
   const node = { role: v1.NodeRole.GATEWAY, id: -1, address: 'g:1', version: '' };
   const controller = connector.channel(addressOf(1)).client(internal.ControllerServiceDefinition);
-  const outcome = await new Promise((resolve) => {
-    const stream = controller.followMetadata({ nodeId: -1, fromOffset: 0, clusterId: '', node });
-    stream.handle({ onMessage: resolve, onClose: resolve });
-    ends.push(() => stream.cancel());
-  });
-  expect(outcome).toMatchObject({ errorName: 'NOT_CONTROLLER', message: expect.stringContaining('not caught up') });
+  const broker = { ...node, role: v1.NodeRole.BROKER, id: 7 };
+  const follows = (node: v1.NodeVersion) =>
+    new Promise((resolve) => {
+      const stream = controller.followMetadata({ nodeId: node.id, fromOffset: 0, clusterId: '', node });
+      stream.handle({ onMessage: resolve, onClose: resolve });
+      ends.push(() => stream.cancel());
+    });
+  for (const outcome of [await follows(node), await follows(broker)])
+    expect(outcome).toMatchObject({ errorName: 'NOT_CONTROLLER', message: expect.stringContaining('not caught up') });
 
   const controllers = new ControllerDirectory(voters.slice(0, 1));
   const gateway = new MetadataFollower({ connector, controllers, nodeId: -1, ...environment });

@@ -1,4 +1,4 @@
-/** A controller's part in a restart: whether the quorum and gateways can rely on it, and its handover before it stops. */
+/** A controller's part in a restart: whether the quorum and other nodes can rely on it, and its handover before it stops. */
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, internal, toBarnabasError } from '@barnabas/protocol';
 import type { RaftNode, RaftStatus } from '@barnabas/raft';
@@ -39,12 +39,12 @@ export class QuorumReadiness {
   }
 
   /**
-   * Throws NOT_CONTROLLER for a gateway without metadata, until this controller has caught up. A restarted controller
-   * begins at its last snapshot, of any age, and the gateway would serve with the ACLs and feature levels of that time.
+   * Throws NOT_CONTROLLER for a node without metadata, until this controller has caught up. A restarted controller
+   * begins at its last snapshot, of any age, and the node would serve with the ACLs and feature levels of that time.
    */
-  admit({ nodeId, node, fromOffset }: internal.FollowMetadataRequest, raft: RaftNode | undefined): void {
-    const isNewGateway = nodeId < 0 && node !== undefined && fromOffset === 0;
-    if (this.#hasCaughtUp || !isNewGateway) return;
+  admit({ node, fromOffset }: internal.FollowMetadataRequest, raft: RaftNode | undefined): void {
+    const isStarting = node !== undefined && fromOffset === 0;
+    if (this.#hasCaughtUp || !isStarting) return;
     if (raft !== undefined) void this.check(raft.status);
     throw new BarnabasError(
       'NOT_CONTROLLER',
