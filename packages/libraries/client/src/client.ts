@@ -26,6 +26,7 @@ import { Queue } from './queue/queue.js';
 import type { ConsumerRecord, RecordBytes } from './records.js';
 import { runSql } from './sql.js';
 import type { SqlOptions } from './sql.js';
+import { TableRetention } from './table/table-retention.js';
 import { Table } from './table/table.js';
 import type { TableOptions } from './table/table.js';
 import { stopFollowers } from './table/topic-follower.js';
@@ -144,7 +145,9 @@ export class BarnabasClient {
    */
   async table(name: string, options: TableOptions = {}): Promise<Table> {
     this.#checkOpen();
-    const table: Table = new Table(this.router, name, options, () => this.#tables.delete(table));
+    const retention =
+      options.allowsExpiry === true ? undefined : new TableRetention(this.admin(), name, this.router.environment);
+    const table: Table = new Table(this.router, name, options, () => this.#tables.delete(table), retention);
     this.#tables.add(table);
     try {
       await table.open();

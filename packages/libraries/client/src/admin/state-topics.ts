@@ -5,6 +5,8 @@ import type { Admin } from './admin.js';
 export interface StateTopicOptions {
   /** Accepts a topic that is compacted and also has a retention limit. */
   readonly allowsExpiryIfCompacted?: boolean;
+  /** Reports a retention limit instead of removing it. */
+  readonly onlyWarns?: boolean;
   readonly warn: (message: string, action: string) => void;
 }
 
@@ -18,7 +20,7 @@ const LIMITS = ['retention.ms', 'retention.bytes'];
 export async function preventExpiry(
   admin: Pick<Admin, 'describeConfigs' | 'incrementalAlterConfigs'>,
   topic: string,
-  { allowsExpiryIfCompacted = false, warn }: StateTopicOptions,
+  { allowsExpiryIfCompacted = false, onlyWarns = false, warn }: StateTopicOptions,
 ): Promise<void> {
   const resource = { type: 'topic', name: topic } as const;
   const described = await admin
@@ -34,6 +36,7 @@ export async function preventExpiry(
   const limits = LIMITS.filter((key) => Number(values.get(key)) >= 0);
   const problem = `Topic ${topic} stores state, but its cleanup.policy is ${policy}`;
   const action = 'set its cleanup.policy to compact';
+  if (onlyWarns) return limits.length === 0 ? undefined : warn(`${problem}, so retention deletes that state`, action);
   if (limits.length === 0) return warn(`${problem}, so it grows without limit`, action);
   try {
     await admin.incrementalAlterConfigs([{ resource, ops: limits.map((key) => ({ key, value: '-1' })) }]);

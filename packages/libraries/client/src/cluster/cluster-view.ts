@@ -75,6 +75,8 @@ export interface ClusterView {
   ensureTopic(name: string, options: EnsureTopicOptions): Promise<TopicMetadata>;
   /** Schedules a refresh because some metadata proved stale. Calls are coalesced. */
   requestRefresh(): void;
+  /** Fetches the metadata of the known topics now. Absent in a view that follows the metadata log. */
+  refresh?(): Promise<void>;
   /** Records a leader reported by a node (KIP-951). Ignored unless its epoch is newer than the known one. */
   learnLeader(topic: string, partition: number, leader: CurrentLeader): void;
   /**

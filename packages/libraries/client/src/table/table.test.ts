@@ -91,3 +91,77 @@ test('table.waitFor() fails on a timeout, an unknown partition or a closed table
     'UNKNOWN_TOPIC_OR_PARTITION',
   );
 });
+
+const KEYS = Array.from({ length: 20 }, (_, index) => `item-${index}`);
+
+test('rows keep their latest values while partitions are added twice, also for a table that opens later', async () => {
+  const table = await open();
+  const expected = new Map<string, string>();
+  for (const [round, count] of [4, 6, 6].entries()) {
+    for (const [index, key] of KEYS.entries()) {
+      if (round > 0 && index % 3 === round) continue;
+      const isDeleted = round > 0 && index % 5 === round;
+      await harness.run(isDeleted ? table.delete(key) : table.set(key, `${round}`));
+      if (isDeleted) expected.delete(key);
+      else expected.set(key, `${key}=${round}`);
+    }
+    if (round < 2) harness.cluster.addPartitions('stock', count);
+    await harness.run(table.current());
+    for (const one of [table, await open()]) {
+      expect(rowsOf(one)).toEqual([...expected.values()].sort());
+      expect(KEYS.filter((key) => one.has(key))).toEqual(KEYS.filter((key) => expected.has(key)));
+    }
+  }
+});
+
+test('a write supersedes a row in an earlier partition whose timestamp is ahead', async () => {
+  const producer = harness.client.producer();
+  const timestamp = harness.environment.clock.now() + 60_000;
+  await harness.run(Promise.all(KEYS.map((key) => producer.send({ topic: 'stock', key, value: '40', timestamp }))));
+  harness.cluster.addPartitions('stock', 5);
+  const table = await open();
+  for (const key of KEYS) await harness.run(table.update(key, (value) => `${Number(value) + 1}`));
+  expect(rowsOf(await open())).toEqual(KEYS.map((key) => `${key}=41`).sort());
+});
+
+test('a table drops its rows when its topic is recreated with fewer partitions', async () => {
+  const table = await open();
+  for (const key of KEYS) await harness.run(table.set(key, 'old'));
+  await harness.run(harness.client.admin().deleteTopics(['stock']));
+  harness.cluster.createTopic('stock', 1);
+  await harness.until(() => table.size === 0);
+  for (const key of KEYS) await harness.run(table.set(key, 'new'));
+  await harness.run(table.current());
+  expect(rowsOf(table)).toEqual(KEYS.map((key) => `${key}=new`).sort());
+});
+
+test('only a table that writes, and does not allow expiry, removes the retention limit of its topic', async () => {
+  const resource = { type: 'topic', name: 'stock' } as const;
+  const admin = harness.client.admin();
+  const limit = () =>
+    harness.run(
+      admin.incrementalAlterConfigs([
+        {
+          resource,
+          ops: [
+            { key: 'cleanup.policy', value: 'delete' },
+            { key: 'retention.ms', value: '1000' },
+          ],
+        },
+      ]),
+    );
+  const retention = async () =>
+    (await harness.run(admin.describeConfigs([resource], { keys: ['retention.ms'] })))[0]?.entries[0]?.value;
+  const warn = jest.spyOn(harness.client.router.environment.logger, 'warn');
+  await limit();
+  await harness.run((await harness.run(harness.client.table('stock', { allowsExpiry: true }))).set('a', '1'));
+  expect(warn).not.toHaveBeenCalled();
+  const table = await open();
+  expect(warn.mock.calls[0]?.[0]).toContain('retention deletes');
+  expect(await retention()).toBe('1000');
+  await harness.run(table.set('a', '2'));
+  expect(await retention()).toBe('-1');
+  await limit();
+  await harness.run(new Promise<void>((resolve) => harness.environment.timers.after(310_000, resolve)));
+  expect(await retention()).toBe('-1');
+});

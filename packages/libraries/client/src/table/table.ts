@@ -1,13 +1,16 @@
 /**
- * An in-memory table of the latest value of each key in a topic. It reads only committed records. There is no ordering
- * across partitions: each row is determined by its own partition.
+ * An in-memory table of the latest value of each key in a topic. It reads only committed records. A row survives added
+ * partitions (table-rows.ts), and the table is reloaded if its topic is recreated.
  */
 import { BarnabasError, conflictOf, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
+import type { TopicMetadata } from '../cluster/cluster-view.js';
 import { existingTopic } from '../cluster/topic-lookup.js';
 import { partitionForKey } from '../producer/murmur2.js';
 import { Producer } from '../producer/producer.js';
-import type { AppendCondition, ConsumerRecord, RecordBytes, RecordMetadata } from '../records.js';
+import type { AppendCondition, ConsumerRecord, ProducerRecord, RecordBytes, RecordMetadata } from '../records.js';
+import type { TableRetention } from './table-retention.js';
+import { TableRows } from './table-rows.js';
 import { TopicFollower } from './topic-follower.js';
 
 /** The latest value of a key, and the position of its record. */
@@ -37,6 +40,11 @@ export interface TableOptions {
    * limits the wait for a missing topic, which is otherwise 5,000 ms.
    */
   readonly timeoutMs?: number;
+  /**
+   * Accepts that the topic's retention deletes rows. By default, the table warns of that, and its first write removes
+   * the retention limits of a topic that is not compacted.
+   */
+  readonly allowsExpiry?: boolean;
 }
 
 /**
@@ -55,8 +63,10 @@ export class Table {
   readonly #topicTimeoutMs: number | undefined;
   readonly #follower: TopicFollower;
   readonly #producer: Producer;
-  /** The rows of each partition, by `rowName`. */
-  readonly #partitions: Map<string, TableRow>[] = [];
+  readonly #rows = new TableRows((key) => this.#partitionOf(key));
+  readonly #retention: TableRetention | undefined;
+  #topicId = '';
+  #partitionCount = 0;
   readonly #listeners = new Set<(change: TableChange) => void>();
   readonly #stopListening: () => void;
   readonly #onClosed: () => void;
@@ -67,7 +77,9 @@ export class Table {
     readonly name: string,
     { timeoutMs }: TableOptions,
     onClosed: () => void,
+    retention?: TableRetention,
   ) {
+    this.#retention = retention;
     this.#router = router;
     this.#timeoutMs = timeoutMs ?? 30_000;
     this.#topicTimeoutMs = timeoutMs;
@@ -83,15 +95,16 @@ export class Table {
     });
     this.#producer = new Producer(router, { lingerMs: 0 });
     this.#stopListening = router.onChange(() => {
-      if (this.#partitions.length > 0) this.#follow(router.view.topic(name)?.partitions.length ?? 0);
+      const topic = router.view.topic(name);
+      if (this.#partitionCount > 0 && topic !== undefined) this.#follow(topic);
     });
   }
 
   /** Loads the table, and resolves when it contains every record acknowledged before the call. */
   async open(): Promise<void> {
-    const { partitions } = await existingTopic(this.#router, this.name, this.#topicTimeoutMs);
-    this.#follow(partitions.length);
-    await this.current();
+    this.#follow(await existingTopic(this.#router, this.name, this.#topicTimeoutMs));
+    await Promise.all([this.current(), this.#retention?.watch()]);
+    this.#rows.loaded();
   }
 
   // --- reads: synchronous, from memory ---
@@ -99,8 +112,7 @@ export class Table {
   /** Returns the key's row, including its offset, or undefined if there is none. */
   row(key: RecordBytes): TableRow | undefined {
     this.#follower.checkRunning();
-    const bytes = Buffer.from(key as string);
-    return this.#partitions[this.#partitionOf(bytes)]?.get(rowName(bytes));
+    return this.#rows.get(Buffer.from(key as string));
   }
 
   /** Returns the key's value from memory, or undefined if there is none. */
@@ -115,13 +127,13 @@ export class Table {
 
   /** The number of rows. */
   get size(): number {
-    return this.#partitions.reduce((sum, rows) => sum + rows.size, 0);
+    return this.#rows.size;
   }
 
   /** Yields all rows, in unspecified order. */
   *rows(): Generator<TableRow, void, undefined> {
     this.#follower.checkRunning();
-    for (const rows of this.#partitions) yield* rows.values();
+    yield* this.#rows.values();
   }
 
   /** Calls the listener for every later change. Returns a function that removes the listener. */
@@ -137,14 +149,18 @@ export class Table {
    * write.
    */
   async waitFor({ partition, offset }: Pick<RecordMetadata, 'partition' | 'offset'>): Promise<void> {
-    if (this.#partitions[partition] === undefined)
+    if (!(partition >= 0 && partition < this.#partitionCount))
       throw new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Table ${this.name} has no partition ${partition}`);
     await this.#follower.reach([{ partition, offset: offset + 1 }]);
   }
 
   /** Resolves when the table contains every record acknowledged to any producer before the call. */
   async current(): Promise<void> {
-    await this.#follower.reachEnd(v1.IsolationLevel.READ_COMMITTED);
+    const reachEnd = (): Promise<void> => this.#follower.reachEnd(v1.IsolationLevel.READ_COMMITTED);
+    const [topicId, count] = [this.#topicId, this.#partitionCount];
+    // Partitions may have been added. If no node responds, the lookup of the end offsets reports that.
+    await Promise.all([reachEnd(), this.#router.view.refresh?.().catch(() => undefined)]);
+    if (topicId !== this.#topicId || count !== this.#partitionCount) await reachEnd();
   }
 
   // --- writes: resolve when visible in this table ---
@@ -168,14 +184,15 @@ export class Table {
     key: RecordBytes,
     change: (value: Buffer | undefined) => RecordBytes | null | undefined,
   ): Promise<RecordMetadata | undefined> {
-    const partition = this.#partitionOf(Buffer.from(key as string));
+    const bytes = Buffer.from(key as string);
+    const partition = this.#partitionOf(bytes);
     for (let seen = -1; ; ) {
-      const row = this.row(key);
-      const value = change(row?.value);
+      const last = this.#rows.copiesOf(bytes).find((copy) => copy.partition === partition);
+      const value = change(this.get(key));
       if (value === undefined) return undefined;
       try {
         // An offset that was seen but has no row is a tombstone or an aborted record.
-        return await this.#write(key, value, { expectedLastOffset: Math.max(seen, row?.offset ?? -1) });
+        return await this.#write(key, value, { expectedLastOffset: Math.max(seen, last?.offset ?? -1) }, partition);
       } catch (error) {
         const actual = error instanceof BarnabasError ? conflictOf(error)?.actualOffset : undefined;
         if (actual === undefined) throw error;
@@ -188,27 +205,60 @@ export class Table {
   /** Stops reading the topic. The rows are no longer updated. */
   async close(timeoutMs?: number): Promise<void> {
     this.#follower.stop();
+    this.#retention?.stop();
     this.#stopListening();
     this.#onClosed();
     await this.#producer.close(timeoutMs);
   }
 
-  async #write(key: RecordBytes, value: RecordBytes | null, condition?: AppendCondition): Promise<RecordMetadata> {
+  async #write(
+    key: RecordBytes,
+    value: RecordBytes | null,
+    condition?: AppendCondition,
+    at?: number,
+  ): Promise<RecordMetadata> {
     this.#follower.checkRunning();
-    const partition = this.#partitionOf(Buffer.from(key as string));
-    const written = await this.#producer.send({ topic: this.name, partition, key, value }, condition);
+    const bytes = Buffer.from(key as string);
+    const partition = at ?? this.#partitionOf(bytes);
+    const elsewhere = this.#rows.copiesOf(bytes).filter((copy) => copy.partition !== partition);
+    // The record must supersede those in the key's earlier partitions, even if their writer's clock was ahead.
+    const timestamp = Math.max(this.#router.environment.clock.now(), ...elsewhere.map((copy) => copy.timestamp + 1));
+    const [written] = await Promise.all([
+      this.#send({ partition, key, value, ...(elsewhere.length > 0 && { timestamp }) }, condition),
+      this.#retention?.onWrite(),
+    ]);
+    if (value !== null) return written;
+    // Otherwise an earlier value would return once compaction has removed the tombstone.
+    const earlier = elsewhere.filter((copy) => copy.value !== null);
+    await Promise.all(
+      earlier.map((copy) => this.#send({ partition: copy.partition, key, value, timestamp: copy.timestamp })),
+    );
+    return written;
+  }
+
+  async #send(record: Omit<ProducerRecord, 'topic'>, condition?: AppendCondition): Promise<RecordMetadata> {
+    const written = await this.#producer.send({ ...record, topic: this.name }, condition);
     await this.waitFor(written);
     return written;
   }
 
   #partitionOf(key: Buffer): number {
-    return partitionForKey(key, this.#partitions.length);
+    return partitionForKey(key, this.#partitionCount);
   }
 
-  /** Partitions are only ever added. */
-  #follow(count: number): void {
-    while (this.#partitions.length < count) this.#partitions.push(new Map());
-    this.#follower.follow(count);
+  #follow({ topicId, partitions }: TopicMetadata): void {
+    if (topicId !== this.#topicId) {
+      this.#follower.unfollow();
+      try {
+        for (let partition = 0; partition < this.#partitionCount; partition++) this.#reset(partition);
+      } catch (error) {
+        this.#logFailure(error as Error);
+        this.#follower.stop(error as Error);
+      }
+    }
+    this.#topicId = topicId;
+    this.#partitionCount = partitions.length;
+    this.#follower.follow(partitions.length);
   }
 
   #apply({ key, value: stored, partition, offset, timestamp }: Omit<ConsumerRecord, 'topic' | 'headers'>): void {
@@ -216,13 +266,16 @@ export class Table {
     // Copy the bytes, because a view would retain its whole batch.
     const row = { key: Buffer.from(key), partition, offset, timestamp };
     const value = stored === null ? null : Buffer.from(stored);
-    if (value === null) this.#partitions[partition]?.delete(rowName(key));
-    else this.#partitions[partition]?.set(rowName(key), { ...row, value });
-    for (const listener of this.#listeners) listener({ ...row, value });
+    const change = this.#rows.apply({ ...row, value });
+    if (change !== undefined) this.#notify(change);
+  }
+
+  #notify(change: TableChange): void {
+    for (const listener of this.#listeners) listener({ ...change });
   }
 
   #reset(partition: number): void {
-    for (const row of this.#partitions[partition]?.values() ?? []) this.#apply({ ...row, value: null });
+    for (const change of this.#rows.clear(partition)) this.#notify(change);
   }
 
   #timeoutError(): BarnabasError {
@@ -238,6 +291,3 @@ export class Table {
     });
   }
 }
-
-/** Converts a key to a string for use in a Map. */
-const rowName = (key: Buffer): string => key.toString('latin1');

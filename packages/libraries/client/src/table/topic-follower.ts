@@ -67,6 +67,11 @@ export class TopicFollower {
     while (this.#partitions.length < count) this.#begin(this.#partitions.length);
   }
 
+  /** Stops reading all partitions, so that `follow` starts them again from the beginning. */
+  unfollow(): void {
+    for (const assigned of this.#partitions.splice(0)) assigned.leave();
+  }
+
   /** Waits for the current end: the last stable offsets with READ_COMMITTED, or else the high watermarks. */
   async reachEnd(isolationLevel: v1.IsolationLevel): Promise<void> {
     this.checkRunning();
