@@ -104,6 +104,15 @@ spec:
                       type: string
                       description: Replicas, as partition:broker or *, whose fetches are limited to follower.replication.throttled.rate while
                         they catch up. Must be a comma-separated list, each * or partition:broker.
+                    key.index.allow.added.partitions:
+                      description: Allows a topic to have both a key index and added partitions. Key conditions and key lookups then miss the
+                        records that a key has in its earlier partition. Must be true or false.
+                      x-kubernetes-preserve-unknown-fields: true
+                      enum:
+                        - true
+                        - false
+                        - "true"
+                        - "false"
                     key.index.enable:
                       description: Maintains a key index, used for conditional appends on a key and for looking up one key without scanning
                         its partition. Must be true or false.

@@ -52,9 +52,9 @@ export function logService(
   const deduplicate =
     (context: CallContext): Deduplicate =>
     (request, write) => {
-      const { produce, reads } = serving();
+      const { produce, keys } = serving();
       return produceOnce(request, {
-        partitionsOf: async (topic) => reads.topic(topic).partitionCount,
+        partitionsOf: async (topic) => keys.lookup.partitionCounts(topic, clock.now()),
         acceptsSeries: acceptsRequestSeries(view),
         principal: requestScope(context.caller.principal, view),
         now: () => clock.now(),

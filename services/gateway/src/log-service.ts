@@ -39,7 +39,10 @@ export class GatewayLogService {
         const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : CREATION_MS;
         const options = { timeoutMs, allowAutoTopicCreation: true };
         return produceOnce(request, {
-          partitionsOf: async (topic) => (await fetch.view.ensureTopic(topic, options)).partitions.length,
+          partitionsOf: async (topic) => {
+            await fetch.view.ensureTopic(topic, options);
+            return fetch.view.partitionCounts(topic, log.clock.now());
+          },
           acceptsSeries: acceptsRequestSeries(fetch.view),
           principal: requestScope(context.caller.principal, fetch.view),
           now: () => log.clock.now(),

@@ -279,9 +279,12 @@ type ProduceEntry struct {
 	CurrentLeaderEpoch *int32 `protobuf:"varint,5,opt,name=current_leader_epoch,json=currentLeaderEpoch,proto3,oneof" json:"current_leader_epoch,omitempty"`
 	// The sender's W3C trace context, under which servers with tracing enabled record their spans. If absent, the call's
 	// `traceparent` header is used, if any. A malformed value is treated as absent.
-	Traceparent   *string `protobuf:"bytes,7,opt,name=traceparent,proto3,oneof" json:"traceparent,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Traceparent *string `protobuf:"bytes,7,opt,name=traceparent,proto3,oneof" json:"traceparent,omitempty"`
+	// With `partition`: the partition count from which the sender derived it. A leader that knows another count rejects
+	// the entry with LEADER_NOT_AVAILABLE and writes nothing. Gateways set it for requests with a request_id.
+	PartitionCount *int32 `protobuf:"varint,8,opt,name=partition_count,json=partitionCount,proto3,oneof" json:"partition_count,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ProduceEntry) Reset() {
@@ -374,6 +377,13 @@ func (x *ProduceEntry) GetTraceparent() string {
 		return *x.Traceparent
 	}
 	return ""
+}
+
+func (x *ProduceEntry) GetPartitionCount() int32 {
+	if x != nil && x.PartitionCount != nil {
+		return *x.PartitionCount
+	}
+	return 0
 }
 
 type isProduceEntry_Payload interface {
@@ -3340,7 +3350,7 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\f_compression\"7\n" +
 	"\rRequestSeries\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x05R\x06number\"\xf8\x02\n" +
+	"\x06number\x18\x02 \x01(\x05R\x06number\"\xba\x03\n" +
 	"\fProduceEntry\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\x05H\x01R\tpartition\x88\x01\x01\x12\x16\n" +
@@ -3348,12 +3358,14 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\arecords\x18\x04 \x01(\v2\x17.barnabas.v1.RecordListH\x00R\arecords\x12B\n" +
 	"\vconditional\x18\x06 \x01(\v2\x1e.barnabas.v1.ConditionalAppendH\x00R\vconditional\x125\n" +
 	"\x14current_leader_epoch\x18\x05 \x01(\x05H\x02R\x12currentLeaderEpoch\x88\x01\x01\x12%\n" +
-	"\vtraceparent\x18\a \x01(\tH\x03R\vtraceparent\x88\x01\x01B\t\n" +
+	"\vtraceparent\x18\a \x01(\tH\x03R\vtraceparent\x88\x01\x01\x12,\n" +
+	"\x0fpartition_count\x18\b \x01(\x05H\x04R\x0epartitionCount\x88\x01\x01B\t\n" +
 	"\apayloadB\f\n" +
 	"\n" +
 	"_partitionB\x17\n" +
 	"\x15_current_leader_epochB\x0e\n" +
-	"\f_traceparent\"\xe6\x01\n" +
+	"\f_traceparentB\x12\n" +
+	"\x10_partition_count\"\xe6\x01\n" +
 	"\x11ConditionalAppend\x12\x16\n" +
 	"\x05batch\x18\x01 \x01(\fH\x00R\x05batch\x123\n" +
 	"\arecords\x18\x02 \x01(\v2\x17.barnabas.v1.RecordListH\x00R\arecords\x123\n" +

@@ -4,6 +4,7 @@
  *
  *   deleted/TOPIC_ID                 the offset at which the topic was deleted; kept for the most recent deletions
  *   manual/TOPIC_ID                  the partitions that were placed by hand, separated by commas
+ *   grown/TOPIC_ID                   COUNT@TIME for recent additions of partitions; see partition-growth.ts
  *   healing/mode                     `paused` or `off`; absent while self-healing is on
  *   healing/moves                    HealingMoves as JSON
  *   healing/left/TOPIC_ID/N/BROKER   empty; present for a while after self-healing has moved a replica off the broker
@@ -16,6 +17,7 @@ import type { MetadataImage } from './image.js';
 
 export const DELETED_TOPIC_PREFIX = 'deleted/';
 export const MANUAL_PLACEMENT_PREFIX = 'manual/';
+export const GROWTH_PREFIX = 'grown/';
 export const HEALING_MODE_KEY = 'healing/mode';
 export const HEALING_MOVES_KEY = 'healing/moves';
 export const HEALING_LEFT_PREFIX = 'healing/left/';

@@ -32,3 +32,4 @@ export { isWanted, mergeSubscriptions } from './client-metrics-config.js';
 export type { QuotaKey } from './quota-config.js';
 export { acceptsRequestSeries, requestScope } from './request-scope.js';
 export { MAX_SCRUB_PROBLEMS, reportedScrub, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics, scrubKeys } from './scrub.js';
+export * from './partition-growth.js';

@@ -32,7 +32,7 @@ function imageWith(configs: readonly (readonly ['topic' | 'broker', string, stri
   return delta.apply({ offset: 1 + configs.length, term: 1 });
 }
 
-/** Kafka 4's documented defaults, except for flush.messages. Kafka does not have key.index.enable. */
+/** Kafka 4's documented defaults, except for flush.messages. Kafka does not have the key.index keys. */
 test('topic configuration defaults match Kafka’s, except for flush.messages', () => {
   expect(Object.fromEntries(topicConfig.describe().map(({ key, defaultValue }) => [key, defaultValue]))).toEqual({
     'cleanup.policy': 'delete',
@@ -44,6 +44,7 @@ test('topic configuration defaults match Kafka’s, except for flush.messages', 
     'flush.messages': '1',
     'flush.ms': '9007199254740991',
     'follower.replication.throttled.replicas': '',
+    'key.index.allow.added.partitions': 'false',
     'key.index.enable': 'false',
     'key.schema.validation': 'none',
     'leader.replication.throttled.replicas': '',

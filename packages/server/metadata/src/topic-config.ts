@@ -76,6 +76,10 @@ const topicKeys = {
     default: [],
     doc: 'Replicas, as partition:broker or *, whose fetches are limited to follower.replication.throttled.rate while they catch up.',
   }),
+  'key.index.allow.added.partitions': key(boolean(), {
+    default: false,
+    doc: 'Allows a topic to have both a key index and added partitions. Key conditions and key lookups then miss the records that a key has in its earlier partition.',
+  }),
   'key.index.enable': key(boolean(), {
     default: false,
     doc: 'Maintains a key index, used for conditional appends on a key and for looking up one key without scanning its partition.',
@@ -183,6 +187,7 @@ export const brokerSynonyms = {
   'flush.messages': 'log.flush.interval.messages',
   'flush.ms': 'log.flush.interval.ms',
   'follower.replication.throttled.replicas': 'follower.replication.throttled.replicas',
+  'key.index.allow.added.partitions': 'log.key.index.allow.added.partitions',
   'key.index.enable': 'log.key.index.enable',
   'key.schema.validation': 'log.key.schema.validation',
   'leader.replication.throttled.replicas': 'leader.replication.throttled.replicas',

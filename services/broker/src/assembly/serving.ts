@@ -23,7 +23,7 @@ export interface ServingParts {
 }
 
 export function createReplicaLog(options: ReplicaNodeOptions, parts: ServingParts): ReplicaLog {
-  const { config, environment, follower, metrics, confirmLeadership, onFault } = options;
+  const { config, environment, follower, metrics, onFault } = options;
   const { driver } = parts;
   const { clock, timers } = environment;
   const rackOf = (id: number): string | undefined =>
@@ -37,7 +37,6 @@ export function createReplicaLog(options: ReplicaNodeOptions, parts: ServingPart
     hungDisks: parts.hungDisks,
     admission: new ReadAdmission(environment.memory),
     requireCurrentLeader: parts.requireCurrentLeader,
-    confirmLeadership,
     clock,
     timers,
     metrics,
@@ -61,6 +60,7 @@ export function createServing(options: ReplicaNodeOptions, parts: ServingParts, 
       port: new ReplicaWriter({
         driver,
         lookup,
+        requireCurrentLeader: parts.requireCurrentLeader,
         configs,
         clock,
         metrics,

@@ -3,6 +3,8 @@
 /** Topic settings that apply before a request reaches the log. The log handles the others. */
 export interface ReplicaConfig {
   readonly 'min.insync.replicas': number;
+  readonly 'key.index.enable'?: boolean;
+  readonly 'key.index.allow.added.partitions'?: boolean;
   readonly 'key.schema.validation'?: 'none' | 'subject' | 'registered';
   readonly 'value.schema.validation'?: 'none' | 'subject' | 'registered';
 }

@@ -1,6 +1,7 @@
 /**
  * Keeps a deposed leader from reporting where a partition ends, since its successor may have acknowledged more records.
- * A recent heartbeat confirms the leadership. Without one, the in-sync followers do, so that no controller is needed.
+ * The in-sync followers or the controller must confirm the leadership after the request has arrived. An earlier
+ * heartbeat proves nothing, because the controller replaces a broker at once when its port refuses connections.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { LeadershipCheck } from '../coordinator/leadership-check.js';
@@ -19,7 +20,7 @@ const TIMEOUT_MS = 2_000;
 
 export function currentLeaderCheck({ leaderSide, ...parts }: CurrentLeaderParts): RequireCurrentLeader {
   return (replica) => {
-    if (!replica.isLeader || replica.replicas.length === 1 || parts.confirmLeadership() === undefined) return undefined;
+    if (!replica.isLeader || replica.replicas.length === 1) return undefined;
     const { topic, partition } = replica;
     const reject = (): never => {
       throw new BarnabasError(

@@ -13,6 +13,7 @@ const log = (change: { readonly isLeader?: boolean } = {}) => ({
   ...change,
 });
 const confirmed = () => undefined;
+const deposed = () => Promise.reject(new Error('deposed'));
 
 async function outcome(
   offset: number,
@@ -32,15 +33,14 @@ test('a confirmed leader returns OFFSET_OUT_OF_RANGE for offsets outside its log
   expect(await outcome(21)).toBe('OFFSET_OUT_OF_RANGE');
 });
 
-test('a leader that the controller has not confirmed returns NOT_LEADER_OR_FOLLOWER beyond its log end', async () => {
-  expect(await outcome(21, log(), async () => {})).toBe('NOT_LEADER_OR_FOLLOWER');
-  expect(await outcome(20, log(), async () => {})).toBe('fine');
+test('a leader that is not confirmed returns NOT_LEADER_OR_FOLLOWER beyond its log end', async () => {
+  expect(await outcome(21, log(), deposed)).toBe('NOT_LEADER_OR_FOLLOWER');
+  expect(await outcome(20, log(), deposed)).toBe('fine');
 });
 
 test.each([
   [21, {}, 'OFFSET_OUT_OF_RANGE'],
   [21, { logEndOffset: 30 }, 'fine'],
-  [31, { isLeader: false }, 'NOT_LEADER_OR_FOLLOWER'],
 ])(
   'a fetch at offset %d is checked against the log state as it is after leadership is confirmed: %j',
   async (offset, change, expected) => {
@@ -59,8 +59,7 @@ test('a follower returns OFFSET_NOT_AVAILABLE for an offset beyond its log end',
   expect(await outcome(21, log({ isLeader: false }))).toBe('OFFSET_NOT_AVAILABLE');
 });
 
-test('rejects a fetch offset below the log start, or beyond a sole replica’s log end, without asking the controller', async () => {
+test('rejects a fetch offset below the log start without a confirmation', async () => {
   const unconfirmed = () => new Promise<void>(() => {});
   expect(await outcome(9, log(), unconfirmed)).toBe('OFFSET_OUT_OF_RANGE');
-  expect(await outcome(21, Object.assign(log(), { replicas: [1] }), unconfirmed)).toBe('OFFSET_OUT_OF_RANGE');
 });

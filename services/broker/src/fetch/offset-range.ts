@@ -8,44 +8,45 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { replicaErrors } from '../core/index.js';
-import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
 
 type LogOfPartition = Pick<
   ReplicaPartition,
   'topic' | 'partition' | 'isLeader' | 'logStartOffset' | 'logEndOffset' | 'highWatermark'
-> & { readonly replicas?: readonly number[] };
+>;
+
+/** See RequireCurrentLeader. */
+export type Confirm<Partition> = (partition: Partition) => Promise<void> | undefined;
 
 export function isInLog({ logStartOffset, logEndOffset }: LogOfPartition, offset: number): boolean {
   return offset >= logStartOffset && offset <= logEndOffset;
 }
 
 /** Resolves once leadership is confirmed, or throws NOT_LEADER_OR_FOLLOWER. Followers are not checked. */
-export async function requireLeadership(
-  partition: LogOfPartition,
+export async function requireLeadership<Partition extends LogOfPartition>(
+  partition: Partition,
   offset: number,
-  confirmLeadership: ConfirmLeadership,
+  confirm: Confirm<Partition>,
 ): Promise<void> {
-  if (!partition.isLeader || partition.replicas?.length === 1) return;
-  await confirmLeadership();
-  if (!partition.isLeader || confirmLeadership() !== undefined)
+  await confirm(partition)?.catch(() => {
     throw replicaErrors.leadershipUnconfirmed(partition, offset);
+  });
 }
 
 /**
  * Resolves if the offset is in the log. Otherwise throws OFFSET_OUT_OF_RANGE, OFFSET_NOT_AVAILABLE (on a follower), or
  * the error of `requireLeadership`.
  */
-export async function checkInLog(
-  partition: LogOfPartition,
+export async function checkInLog<Partition extends LogOfPartition>(
+  partition: Partition,
   offset: number,
-  confirmLeadership: ConfirmLeadership,
+  confirm: Confirm<Partition>,
 ): Promise<void> {
   if (isInLog(partition, offset)) return;
   if (!partition.isLeader && offset > partition.logEndOffset) {
     throw replicaErrors.offsetNotReplicatedYet(partition, offset, partition.highWatermark);
   }
-  if (offset > partition.logEndOffset) await requireLeadership(partition, offset, confirmLeadership);
+  if (offset > partition.logEndOffset) await requireLeadership(partition, offset, confirm);
   if (!isInLog(partition, offset)) throw outOfRange(partition, offset);
 }
 

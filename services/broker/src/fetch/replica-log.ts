@@ -19,13 +19,11 @@ import { LOCAL_PEER } from '@barnabas/rpc';
 import type { Caller, StreamMemory } from '@barnabas/rpc';
 import { replicaErrors } from '../core/index.js';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
-import type { RequireCurrentLeader } from './current-leader.js';
 import { ReplicaReads } from './replica-reads.js';
 import type { ReplicaReadParts } from './replica-reads.js';
 
 export interface ReplicaLogParts extends ReplicaReadParts {
   readonly clock: Clock;
-  readonly requireCurrentLeader: RequireCurrentLeader;
 }
 
 /** Runs a read as one of a request's MAX_RECORD_LOOKUPS. */

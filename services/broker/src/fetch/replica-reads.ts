@@ -29,10 +29,11 @@ import { Fifo } from '../core/fifo.js';
 import { replicaErrors } from '../core/index.js';
 import type { HungDisks } from '../runtime/hung-disks.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
-import type { ConfirmLeadership } from '../runtime/lifecycle.js';
 import type { BrokerMetrics } from '../runtime/metrics.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
 import { checkInLog, isInLog, requireLeadership } from './offset-range.js';
+import type { Confirm } from './offset-range.js';
+import type { ReplicaPartition } from '../runtime/replica-partition.js';
 import type { ReadAdmission } from './read-admission.js';
 import type { ReadReplicaSelector } from './read-replica.js';
 import { Subscription } from './subscription.js';
@@ -53,9 +54,8 @@ export interface ReplicaReadParts {
   readonly driver: ReplicaDriver;
   /** replica.selector.class. If undefined, consumers read from leaders. */
   readonly selector: ReadReplicaSelector | undefined;
-  /** Absent without a memory budget. */
   readonly admission: ReadAdmission;
-  readonly confirmLeadership: ConfirmLeadership;
+  readonly requireCurrentLeader: Confirm<ReplicaPartition>;
   readonly timers: ServerTimers;
   readonly metrics: BrokerMetrics;
   /** fetch.max.bytes. */
@@ -201,7 +201,7 @@ export class ReplicaReads implements PartitionReads {
   /** Confirms leadership before returning an error that would make the consumer reset its position. */
   #confirmLeadership(subscription: Subscription, check: typeof checkInLog): void {
     const { partition, position } = subscription;
-    check(partition, position, this.parts.confirmLeadership).then(
+    check(partition, position, this.parts.requireCurrentLeader).then(
       () => {
         if (subscription.state === 'opening') this.#opened(subscription, true);
       },

@@ -24,7 +24,7 @@ export function auditService(
       const payload = { $case: 'records', records: { records } } as const;
       const entries = [v1.ProduceEntry.create({ topic: AUDIT_TOPIC, partition: 0, payload })];
       const { results } = await produceOnce(v1.ProduceRequest.create({ acks: v1.Acks.ALL, requestId, entries }), {
-        partitionsOf: async () => 1,
+        partitionsOf: async () => [1],
         now: () => clock.now(),
         timers: produce.timers,
         produce: (request) => produce.produce(request, { caller, peer, timeoutMs, internalTopic: AUDIT_TOPIC }),

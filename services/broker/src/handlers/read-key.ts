@@ -41,6 +41,7 @@ async function read(
   }
   const partition = requested ?? partitionForKey(key, lookup.topic(topic).partitions.length);
   const replica = lookup.partition({ topic, partition });
+  lookup.checkKeyIndex(replica);
   await requireCurrentLeader(replica);
   const log = await driver.openLog(replica);
   // Otherwise a client might not see its own writes.

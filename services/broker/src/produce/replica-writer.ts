@@ -15,11 +15,12 @@ import { decompressInWorker } from '@barnabas/protocol/large-batches';
 import { recompressAhead } from '@barnabas/log';
 import { SCHEMAS_TOPIC } from '@barnabas/metadata';
 import type { TopicConfig } from '@barnabas/metadata';
-import { BarnabasError, BatchBudget, BatchBuilder, v1 } from '@barnabas/protocol';
+import { BarnabasError, BatchBudget, BatchBuilder, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CompressionType } from '@barnabas/protocol';
 import type { Slicing } from '@barnabas/protocol/large-batches';
 import { replicaErrors } from '../core/index.js';
 import type { Acks, ProduceInput } from '../core/index.js';
+import type { RequireCurrentLeader } from '../fetch/current-leader.js';
 import type { LeaderLookup } from '../runtime/leader-lookup.js';
 import type { BrokerMetrics } from '../runtime/metrics.js';
 import type { ReplicaDriver } from '../runtime/replica-driver.js';
@@ -32,7 +33,8 @@ import type { TransactionGate } from '../transaction/transaction-verifier.js';
 
 export interface ReplicaWriterParts {
   readonly driver: Pick<ReplicaDriver, 'produce' | 'openedLog'>;
-  readonly lookup: Pick<LeaderLookup, 'partition'>;
+  readonly lookup: Pick<LeaderLookup, 'partition' | 'checkPartitionCount' | 'checkKeyIndex'>;
+  readonly requireCurrentLeader: RequireCurrentLeader;
   readonly configs: Pick<TopicConfigs, 'topicConfig' | 'logConfig'>;
   readonly timers: Slicing;
   readonly memory: MemoryBudget;
@@ -131,12 +133,13 @@ export class ReplicaWriter implements WritePort, Writer {
     const { metrics, tenants, schemas } = this.parts;
     metrics.produceEntry(leader.topic);
     if (tenants?.hasFull === true) tenants.check(leader.topic);
+    if (condition !== undefined && condition.keys.length > 0) this.parts.lookup.checkKeyIndex(leader);
     const input = {
       batches,
       ownsBuffer,
       acks: acksOf(acks),
       deadline: deadlineMs,
-      token,
+      token: condition === undefined ? token : this.#confirmingConflict(leader, token),
       budget,
       condition: condition && { endOffset: condition.expectedEndOffset, keys: condition.keys },
     };
@@ -144,6 +147,23 @@ export class ReplicaWriter implements WritePort, Writer {
       const produce = (): void => this.#produce(leader, input, transactionalId, registersPartitions);
       schemas.pass(leader, batches, produce, (error) => token.answer({ kind: 'refused', error }), budget, ids);
     } else this.#produce(leader, input, transactionalId, registersPartitions);
+  }
+
+  /** A deposed leader must not report a conflict: the client may have read the expected offset from its successor. */
+  #confirmingConflict(leader: ReplicaPartition, token: ProduceToken): ProduceToken {
+    return {
+      answer: (outcome) => {
+        const isConflict = outcome.kind === 'refused' && outcome.error.errorName === 'APPEND_CONFLICT';
+        const confirmation = isConflict ? this.parts.requireCurrentLeader(leader) : undefined;
+        if (confirmation === undefined) return token.answer(outcome);
+        confirmation.then(
+          () => token.answer(outcome),
+          (error: unknown) => token.answer({ kind: 'refused', error: toBarnabasError(error) }),
+        );
+      },
+      appended: () => token.appended(),
+      written: () => token.written(),
+    };
   }
 
   #produce(
@@ -157,7 +177,7 @@ export class ReplicaWriter implements WritePort, Writer {
     else transactions.produce(transactionalId, leader, input, registersPartitions);
   }
 
-  #leader({ topic, partition, currentLeaderEpoch = -1 }: v1.ProduceEntry): ReplicaPartition {
+  #leader({ topic, partition, currentLeaderEpoch = -1, partitionCount }: v1.ProduceEntry): ReplicaPartition {
     if (partition === undefined) {
       throw new BarnabasError(
         'INVALID_REQUEST',
@@ -165,6 +185,7 @@ export class ReplicaWriter implements WritePort, Writer {
       );
     }
     const replica = this.parts.lookup.partition({ topic, partition });
+    if (partitionCount !== undefined) this.parts.lookup.checkPartitionCount(topic, partitionCount);
     // A client with an older epoch is still served, because this leader is the more recent one.
     if (currentLeaderEpoch <= replica.leaderEpoch) return replica;
     throw replicaErrors.unknownLeaderEpoch(replica, currentLeaderEpoch, replica.leaderEpoch);

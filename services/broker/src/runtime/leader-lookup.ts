@@ -1,7 +1,13 @@
 /**
  * Resolves a topic name and partition number to the replica that this broker leads, or throws the appropriate error.
  */
-import { NO_LEADER, topicNameProblem } from '@barnabas/metadata';
+import {
+  MOVED_KEYS_ADVICE,
+  NO_LEADER,
+  lastGrowthMs,
+  recentPartitionCounts,
+  topicNameProblem,
+} from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { replicaErrors } from '../core/index.js';
@@ -46,6 +52,36 @@ export class LeaderLookup {
     const topic = this.image().topics.named(name);
     if (topic === undefined) throw unknownTopic(name);
     return topic;
+  }
+
+  /** See `recentPartitionCounts`. */
+  partitionCounts(name: string, nowMs: number): readonly number[] {
+    return recentPartitionCounts(this.image(), this.topic(name), nowMs);
+  }
+
+  /** Throws LEADER_NOT_AVAILABLE unless the topic has this many partitions. */
+  checkPartitionCount(topic: string, expected: number): void {
+    const partitionCount = this.topic(topic).partitions.length;
+    if (partitionCount === expected) return;
+    throw new BarnabasError(
+      'LEADER_NOT_AVAILABLE',
+      `The partition count of topic ${topic} has just changed: the leader knows ${partitionCount}, and the sender ${expected}. Retry.`,
+      { topic, partitionCount },
+    );
+  }
+
+  /**
+   * Throws INVALID_REQUEST if the key index may lack a key's records because partitions were added. The controller
+   * prevents that, except where a broker's default enables the index.
+   */
+  checkKeyIndex({ topic, topicId, config }: ReplicaPartition): void {
+    if (config['key.index.enable'] !== true || config['key.index.allow.added.partitions'] === true) return;
+    if (lastGrowthMs(this.image(), topicId) === undefined) return;
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `Cannot use the key index of topic ${topic}, because partitions were added to it. ${MOVED_KEYS_ADVICE}`,
+      { topic },
+    );
   }
 
   #find(requested: RequestedPartition): ReplicaPartition {

@@ -40,6 +40,7 @@ import { combined, endDelivery, independentRuns, TurnAgenda } from './core/index
 import { DeadLetters } from './dead-letters.js';
 import type { SendDeadLetter } from './dead-letters.js';
 import { reportAbandoned } from './abandoned-records.js';
+import { KeyHandovers } from './key-handovers.js';
 import { GroupFetch } from './partition-fetch.js';
 import { PartitionReadAhead } from './partition-read-ahead.js';
 import { RecordLookup } from './record-lookup.js';
@@ -105,6 +106,7 @@ export class ShareRunner implements Runner {
   readonly #writes: RetryingWrites;
   readonly #lookup: RecordLookup;
   readonly #deadLetters: DeadLetters;
+  readonly #handovers: KeyHandovers;
   /** The log end offset when this coordinator finished loading. */
   #loadedEndOffset = 0;
   #isDispatchDue = false;
@@ -129,6 +131,12 @@ export class ShareRunner implements Runner {
       onAbandoned: (abandoned) => reportAbandoned(abandoned, options),
     });
     this.#lookup = new RecordLookup(router);
+    this.#handovers = new KeyHandovers({
+      ...options,
+      endsOf: (partitions) => this.#endsOf(partitions, 'latest'),
+      onProgress: (groupId) => this.#scheduleDispatch(groupId),
+      isStopped: () => this.#runtime.stopped !== undefined,
+    });
     this.#deadLetters = new DeadLetters({
       shard,
       lookup: this.#lookup,
@@ -279,6 +287,7 @@ export class ShareRunner implements Runner {
       // If only the isolation level has changed, reading resumes from the same position.
       if (!isWanted) this.#abandoned.add(partition);
     }
+    if (group !== undefined) this.#handovers.follow(group, wanted);
     for (const partition of wanted) if (!this.#readings.has(partition)) this.#read(partition);
     this.#forgetAbandoned();
     if (group !== undefined) this.#startPartitions(group);
@@ -466,6 +475,7 @@ export class ShareRunner implements Runner {
       readAhead.feed(now.wallMs, this.#ordersByKey(groupId));
       acquired += readAhead.partition.acquired;
     }
+    for (const group of groups) this.#handovers.advance(group, now.wallMs);
     this.#isBusy = acquired > groups.reduce((sum, { members }) => sum + members.size, 0) * BUSY_RECORDS_PER_CONSUMER;
     for (const groupId of new Set(readings.map(({ partition }) => partition.sharePartition.groupId)))
       this.#dispatch(groupId);

@@ -32,6 +32,7 @@ import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import { planConfigChange } from './config-effects.js';
 import { Plan, reply, rejection } from './decision.js';
 import type { Decision } from './decision.js';
+import { checkKeyIndex } from './growth-control.js';
 import { MAX_CONFIG_RESOURCES_PER_REQUEST, MAX_CONFIG_VALUE_LENGTH } from './limits.js';
 import { checkLink } from './mirror-control.js';
 import type { ControllerSettings } from './settings.js';
@@ -67,6 +68,7 @@ export function alterConfigs(
       const after = entriesAfter(before, changed, records);
       if (changed.type === 'mirror') checkLink(before, changed.name, after);
       if (changed.type === 'topic') checkTiering(after);
+      if (changed.type === 'topic') checkKeyIndex(before, changed.name, records, defaults);
       if (changed.type === 'topic' && changed.name === AUDIT_TOPIC) checkAuditTopicConfig(changesOf(records));
       if (changed.type === 'group') {
         checkGroupLimits(changesOf(records), groupLimits);

@@ -2,7 +2,13 @@
  * Records which topics were deleted. A broker that was down at the time deletes its logs only if it finds such an
  * entry, because a topic that is merely absent may have been lost with the controllers' disks.
  */
-import { DELETED_TOPIC_PREFIX, MANUAL_PLACEMENT_PREFIX, hasControllerState, stateRecord } from '@barnabas/metadata';
+import {
+  DELETED_TOPIC_PREFIX,
+  GROWTH_PREFIX,
+  MANUAL_PLACEMENT_PREFIX,
+  hasControllerState,
+  stateRecord,
+} from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { withRecords } from './decision.js';
 import type { Decision } from './decision.js';
@@ -21,7 +27,7 @@ export function rememberDeletions<R>(image: MetadataImage, decision: Decision<R>
   return withRecords(image, decision, [
     ...ids.map((id) => stateRecord(DELETED_TOPIC_PREFIX + id, String(image.offset))),
     ...ids
-      .map((id) => MANUAL_PLACEMENT_PREFIX + id)
+      .flatMap((id) => [MANUAL_PLACEMENT_PREFIX + id, GROWTH_PREFIX + id])
       .filter((key) => image.controllerState.has(key))
       .map((key) => stateRecord(key, undefined)),
     ...oldest.map(([key]) => stateRecord(key, undefined)),

@@ -18,6 +18,7 @@ import type { internal } from '@barnabas/protocol';
 import { initialTopicConfig } from './config-control.js';
 import { Plan, reply, rejection } from './decision.js';
 import type { Decision } from './decision.js';
+import { planGrowth } from './growth-control.js';
 import { MAX_NEW_PARTITIONS_PER_REQUEST, MAX_PARTITIONS_PER_TOPIC } from './limits.js';
 import { checkLinkOf, checkMirrorsVersion, checkNotOnStandby } from './mirror-control.js';
 import { targetOf } from './partition-change.js';
@@ -116,7 +117,12 @@ export class TopicControl {
     return plan.decide(results);
   }
 
-  createPartitions(image: MetadataImage, request: v1.CreatePartitionsRequest): Decision<v1.CreatePartitionsResult[]> {
+  /** `nowMs` is the wall-clock time. */
+  createPartitions(
+    image: MetadataImage,
+    request: v1.CreatePartitionsRequest,
+    nowMs = 0,
+  ): Decision<v1.CreatePartitionsResult[]> {
     const plan = new Plan(image);
     const budget = new PartitionBudget();
     const repeated = duplicateNames(request.topics);
@@ -124,7 +130,7 @@ export class TopicControl {
       try {
         rejectDuplicates(topic.name, repeated);
         rejectInternal(topic.name);
-        this.#addPartitions(plan, topic, budget);
+        this.#addPartitions(plan, topic, budget, nowMs);
         return { name: topic.name, error: undefined };
       } catch (error) {
         return { name: topic.name, error: rejection(error) };
@@ -177,7 +183,12 @@ export class TopicControl {
     return checkedCount(topic.assignments.length);
   }
 
-  #addPartitions(plan: Plan, { name, totalCount, assignments }: v1.NewPartitions, budget: PartitionBudget): void {
+  #addPartitions(
+    plan: Plan,
+    { name, totalCount, assignments }: v1.NewPartitions,
+    budget: PartitionBudget,
+    nowMs: number,
+  ): void {
     const topic = existingTopic(plan.image, name);
     const currentCount = topic.partitions.length;
     if (totalCount <= currentCount) {
@@ -187,6 +198,7 @@ export class TopicControl {
       );
     }
     checkedCount(totalCount);
+    const growth = planGrowth(plan.image, topic, this.settings.defaults, nowMs);
     const added = totalCount - currentCount;
     budget.check(added);
     checkGrowth(plan.image, name, { topics: 0, partitions: added });
@@ -209,7 +221,7 @@ export class TopicControl {
       random: this.random,
       withFailedDisks: this.withFailedDisks,
     });
-    plan.add(partitionRecords(image, topic.id, lists, currentCount));
+    plan.add([...growth, ...partitionRecords(image, topic.id, lists, currentCount)]);
     budget.take(added);
   }
 

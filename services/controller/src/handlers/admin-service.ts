@@ -92,7 +92,11 @@ export function adminService(
       change(request, context, (image) => rememberDeletions(image, runtime.topics.deleteTopics(image, request.names))),
     createPartitions: (request, context) =>
       change(request, context, (image) =>
-        markAssigned(image, runtime.topics.createPartitions(image, request), request.topics),
+        markAssigned(
+          image,
+          runtime.topics.createPartitions(image, request, runtime.readClock().timeMs),
+          request.topics,
+        ),
       ),
     incrementalAlterConfigs: (request, context) =>
       change(request, context, (image) => alterConfigs(image, request, runtime.settings)),

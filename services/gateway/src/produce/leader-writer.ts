@@ -72,7 +72,7 @@ class LeaderWriter implements Writer {
         return;
       }
       this.#sender(topic.name, partition, terms.acks)
-        .append(batches, timeoutMs, terms.condition, terms.traceparent)
+        .append(batches, timeoutMs, terms.condition, terms.traceparent, entry.partitionCount)
         .then(
           (result) => receipt.answer({ kind: 'appended', ...result }),
           (error: unknown) => receipt.answer({ kind: 'refused', error: toBarnabasError(error) }),

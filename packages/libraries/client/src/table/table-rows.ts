@@ -2,7 +2,26 @@
  * The rows of a table. After partitions were added, a key can have a last record in several partitions. The one with
  * the highest timestamp determines its row, and on a tie the one in the key's current partition.
  */
-import type { TableChange, TableRow } from './table.js';
+
+/** The latest value of a key, and the position of its record. */
+export interface TableRow {
+  /** The row's key. */
+  readonly key: Buffer;
+  /** The row's current value. */
+  readonly value: Buffer;
+  /** The partition number, starting at 0. */
+  readonly partition: number;
+  /** The offset of the record that wrote the row. Use it as the expected offset of a conditional write. */
+  readonly offset: number;
+  /** Milliseconds since the Unix epoch. */
+  readonly timestamp: number;
+}
+
+/** A row that was written or deleted. `value` is null for a deletion. */
+export interface TableChange extends Omit<TableRow, 'value'> {
+  /** The new value, or null if the row was deleted. */
+  readonly value: Buffer | null;
+}
 
 export class TableRows {
   /** By `rowName`. */

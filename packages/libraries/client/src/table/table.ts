@@ -11,27 +11,10 @@ import { Producer } from '../producer/producer.js';
 import type { AppendCondition, ConsumerRecord, ProducerRecord, RecordBytes, RecordMetadata } from '../records.js';
 import type { TableRetention } from './table-retention.js';
 import { TableRows } from './table-rows.js';
+import type { TableChange, TableRow } from './table-rows.js';
 import { TopicFollower } from './topic-follower.js';
 
-/** The latest value of a key, and the position of its record. */
-export interface TableRow {
-  /** The row's key. */
-  readonly key: Buffer;
-  /** The row's current value. */
-  readonly value: Buffer;
-  /** The partition number, starting at 0. */
-  readonly partition: number;
-  /** The offset of the record that wrote the row. Use it as the expected offset of a conditional write. */
-  readonly offset: number;
-  /** Milliseconds since the Unix epoch. */
-  readonly timestamp: number;
-}
-
-/** A row that was written or deleted. `value` is null for a deletion. */
-export interface TableChange extends Omit<TableRow, 'value'> {
-  /** The new value, or null if the row was deleted. */
-  readonly value: Buffer | null;
-}
+export type { TableChange, TableRow };
 
 /** Options of `BarnabasClient.table`. */
 export interface TableOptions {

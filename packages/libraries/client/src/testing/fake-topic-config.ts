@@ -23,6 +23,7 @@ const TOPIC_KEYS = new Map<string, RegExp>(
     'flush.messages': COUNT,
     'flush.ms': COUNT,
     'follower.replication.throttled.replicas': REPLICAS,
+    'key.index.allow.added.partitions': BOOLEAN,
     'key.index.enable': BOOLEAN,
     'key.schema.validation': VALIDATION,
     'leader.replication.throttled.replicas': REPLICAS,

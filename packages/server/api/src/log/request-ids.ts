@@ -10,6 +10,8 @@
  * records, so the partition rejects different records under a used id instead of taking them for a retry.
  *
  * The requests of a series share a producer id, and their number is the epoch, so each replaces the previous one.
+ *
+ * After partitions were added, a retry keeps the partitioning of its earlier attempt (earlier-attempts.ts).
  */
 import { createHash } from 'node:crypto';
 import { partitionForKey } from '@barnabas/client';
@@ -29,11 +31,13 @@ import {
 import type { CompressionType, ProducerState } from '@barnabas/protocol';
 import { compressInWorker } from '@barnabas/protocol/large-batches';
 import type { Slicing } from '@barnabas/protocol/large-batches';
+import { resumeEarlierAttempts } from './earlier-attempts.js';
+import type { PartBatch } from './earlier-attempts.js';
 import { payloadOf, placeOf, recordsOf, toBatchRecord, visitInSteps } from './produce/entries.js';
 
 export interface RequestIdPorts {
-  /** How many partitions the topic has; may create it. */
-  readonly partitionsOf: (topic: string) => Promise<number>;
+  /** The topic's current partition count, and then its recent ones, latest first. May create the topic. */
+  readonly partitionsOf: (topic: string) => Promise<readonly number[]>;
   /** Milliseconds since the Unix epoch. */
   readonly now: () => number;
   /** Slices the work for a large request. */
@@ -50,7 +54,6 @@ export interface RequestIdPorts {
 
 /** Records of an entry that go to one partition. */
 interface Part {
-  readonly entry: number;
   readonly partition: number;
   readonly indexes: number[];
   readonly records: v1.Record[];
@@ -74,12 +77,20 @@ export async function produceOnce(request: v1.ProduceRequest, ports: RequestIdPo
   const counts = await Promise.all(
     request.entries.map(async (entry) => {
       const isRouted = entry.partition === undefined && recordsOf(entry).length > 0;
-      return isRouted ? ports.partitionsOf(entry.topic) : 0;
+      return isRouted ? ports.partitionsOf(entry.topic) : [];
     }),
   );
-  const built = runSliced(ports.timers, batchEntries(request, counts, requestId, ports));
-  const { parts, entries } = built instanceof Promise ? await built : built;
-  const { results } = await ports.produce({ ...request, entries, requestId: undefined, series: undefined });
+  const batch = (age: number): PartBatch[] | Promise<PartBatch[]> =>
+    runSliced(ports.timers, batchEntries(request, counts, age, ports));
+  const send = async (entries: v1.ProduceEntry[]): Promise<v1.ProduceResult[]> =>
+    (await ports.produce({ ...request, entries, requestId: undefined, series: undefined })).results;
+  const built = batch(0);
+  const current = built instanceof Promise ? await built : built;
+  const ages = counts.reduce((most, { length }) => Math.max(most, length), 1);
+  const { parts, results } =
+    ages === 1
+      ? { parts: current, results: await send(current.map(({ sent }) => sent)) }
+      : await resumeEarlierAttempts(current, { ages, batch, send });
   return {
     acceptsSeries: ports.acceptsSeries === true || undefined,
     compressed: codecOf(request) !== 'none' || undefined,
@@ -125,22 +136,27 @@ function codecOf({ compression = 'none' }: v1.ProduceRequest): CompressionType {
   );
 }
 
-/** Returns one entry for each part. `counts` has the partition count for each entry that names no partition. */
+/**
+ * Builds the batch of each part. `counts` has the partition counts for each entry that names no partition, and `age` is
+ * the index of the count to use. With an age above 0, entries without such a count are omitted.
+ */
 function* batchEntries(
   request: v1.ProduceRequest,
-  counts: readonly number[],
-  requestId: string,
+  counts: readonly (readonly number[])[],
+  age: number,
   ports: RequestIdPorts,
-): Steps<{ parts: Part[]; entries: v1.ProduceEntry[] }> {
-  const parts: Part[] = [];
-  const entries: v1.ProduceEntry[] = [];
+): Steps<PartBatch[]> {
+  const { requestId = '' } = request;
+  const parts: PartBatch[] = [];
   const hasChecksum = ports.principal !== undefined || request.series !== undefined;
   const compression = codecOf(request);
   let bytes = 0;
   for (const [index, entry] of request.entries.entries()) {
     const { topic, currentLeaderEpoch, traceparent, payload: asked } = entry;
+    const [partitionCount, count] = [counts[index]?.[0], counts[index]?.[age]];
+    if (age > 0 && count === undefined) continue;
     const producer = producerFor(request, index, ports.principal);
-    for (const part of yield* split(entry, index, requestId, counts[index] ?? 0)) {
+    for (const part of yield* split(entry, requestId, count ?? 0)) {
       if (parts.length >= SHORT.parts || bytes >= SHORT.bytes || compression !== 'none') yield;
       const batch = {
         $case: 'batch',
@@ -151,28 +167,28 @@ function* batchEntries(
           ? { $case: 'conditional', conditional: { ...asked.conditional, payload: batch } }
           : batch;
       bytes += batch.batch.length;
-      parts.push(part);
-      entries.push({ topic, partition: part.partition, payload, currentLeaderEpoch, traceparent });
+      const sent = { topic, partition: part.partition, payload, currentLeaderEpoch, traceparent, partitionCount };
+      parts.push({ entry: index, indexes: part.indexes, sent });
     }
   }
-  return { parts, entries };
+  return parts;
 }
 
-function* split(asked: v1.ProduceEntry, entry: number, requestId: string, count: number): Steps<Part[]> {
+function* split(asked: v1.ProduceEntry, requestId: string, count: number): Steps<Part[]> {
   const { partition, payload } = asked;
   const records = recordsOf(asked);
   if (records.length === 0) throw new BarnabasError('INVALID_REQUEST', 'An entry must contain at least one record');
   const parts = new Map<number, Part>();
   if (payload?.$case === 'conditional') {
     const at = partition ?? partitionForKey(placeOf(payload.conditional, records) ?? Buffer.from(requestId), count);
-    return [{ entry, partition: at, indexes: [...records.keys()], records: [...records] }];
+    return [{ partition: at, indexes: [...records.keys()], records: [...records] }];
   }
   let defaultKey: Buffer | undefined;
   yield* visitInSteps(records, (record, index) => {
     const key = record.key ?? (defaultKey ??= Buffer.from(requestId));
     const at = partition ?? partitionForKey(key, count);
     let part = parts.get(at);
-    if (part === undefined) parts.set(at, (part = { entry, partition: at, indexes: [], records: [] }));
+    if (part === undefined) parts.set(at, (part = { partition: at, indexes: [], records: [] }));
     part.indexes.push(index);
     part.records.push(record);
   });

@@ -6,6 +6,7 @@ import {
   readBatchHeader,
   setProducerState,
 } from '@barnabas/protocol';
+import type { StoredPartitionLog } from '../stored-partition-log.js';
 import { batchOf, turn, World } from '../test-support.js';
 import { ProducerStates } from './producer-states.js';
 
@@ -82,7 +83,7 @@ test.each(['a crash', 'a crash that outdates the checkpoint', 'a truncation'])(
       await turn();
     }
     world.time.advance(REQUEST_MEMORY_MS);
-    log.expireProducers(world.time.now());
+    (log as StoredPartitionLog).expireProducers(world.time.now());
     await append(8, event.includes('outdates') ? 'x'.repeat(300_000) : 'order');
     await world.append(log, ['last']).stable;
     if (event === 'a truncation') await log.truncateTo(3);

@@ -99,4 +99,5 @@ streams-options|acceptableRecoveryLag||10,000|acceptable.recovery.lag|Maximum ch
 streams-options|probingRebalanceIntervalMs||600,000|probing.rebalance.interval.ms|Interval at which an instance retries taking over a task if the group has not reassigned it. Normally a task moves within seconds after its replica catches up. At least 60,000.
 streams-options|onRestore||||Called with the current and end offsets of each store while its state is restored.
 streams-options|stores||||Opens the state stores. LevelDB is used unless a test overrides it.
+streams-options|processId||||A unique id that outlives restarts of the instance. It is stored in stateDir unless a test overrides it.
 `;

@@ -57,7 +57,7 @@ export async function validate({ client, connectors }: Target, steps: readonly S
   const changesCompatibility = steps.some((step) => step.do === 'alterCompatibility');
   for (const step of steps) {
     if (step.do === 'createTopic') await admin.createTopics([step.topic], validateOnly);
-    if (step.do === 'addPartitions') {
+    if (step.do === 'addPartitions' && !steps.some((other) => allowsGrowth(other, step.topic))) {
       await admin.createPartitions([{ name: step.topic, totalCount: step.totalCount }], validateOnly);
     }
     if (step.do === 'alterConfigs') {
@@ -70,4 +70,12 @@ export async function validate({ client, connectors }: Target, steps: readonly S
       if (problems.length > 0) throw new BarnabasError('INCOMPATIBLE_SCHEMA', problems.join('; '));
     }
   }
+}
+
+/** Whether the step lifts a key index's ban on adding partitions, which the cluster would still apply in a validation. */
+function allowsGrowth(step: Step, topic: string): boolean {
+  if (step.do !== 'alterConfigs' || step.resource.type !== 'topic' || step.resource.name !== topic) return false;
+  return step.ops.some(({ key, value }) =>
+    key === 'key.index.enable' ? value !== 'true' : key === 'key.index.allow.added.partitions' && value === 'true',
+  );
 }

@@ -33,6 +33,11 @@ describe('topic plan', () => {
     expect(changesOf(planned)).toEqual(['partitions 3 → 4', 'flush.ms default → 7, retention.ms 1000 → default']);
   });
 
+  test('a key index is configured before partitions are added, because it may forbid that', () => {
+    const { steps } = planTopic('t', { partitions: 4, config: { 'key.index.enable': 'true' } }, state);
+    expect(steps.map((step) => step.do)).toEqual(['alterConfigs', 'addPartitions']);
+  });
+
   test('applying a topic declaration leaves undeclared topic fields unchanged', () => {
     expect(planTopic('t', {}, state).steps).toEqual([]);
     expect(changesOf(planTopic('t', { config: {} }, state))).toEqual(['retention.ms 1000 → default']);

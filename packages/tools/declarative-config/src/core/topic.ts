@@ -62,8 +62,13 @@ export function planTopic(name: string, spec: TopicSpec, state: TopicState | und
         );
   const blockers = blockersOf(spec, state);
   const moved = blockers.length > 0 || replicationFactor === undefined ? [] : moves(name, replicationFactor, state);
+  // The settings of a key index decide whether partitions may be added, which cannot be undone.
+  const changesIndex = altered.some(
+    (step) => step.do === 'alterConfigs' && step.ops.some(({ key }) => key.startsWith('key.index.')),
+  );
+  const changed = changesIndex ? [...altered, ...grown] : [...grown, ...altered];
   // Move replicas first, so that new partitions get the new replication factor.
-  return plan(true, { steps: [...moved, ...grown, ...altered], blockers });
+  return plan(true, { steps: [...moved, ...changed], blockers });
 }
 
 function blockersOf({ partitions, replicationFactor = 0 }: TopicSpec, state: TopicState): readonly string[] {

@@ -9,3 +9,5 @@ export * from './share-shard.js';
 export * from './share-state.js';
 export { TurnAgenda } from './turn-agenda.js';
 export { combined, independentRuns } from './acknowledgement-runs.js';
+export { KeyHandover } from './key-handover.js';
+export type { EndLookup } from './key-handover.js';

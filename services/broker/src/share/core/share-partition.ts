@@ -66,6 +66,14 @@ export interface Entry extends ReadRecord {
   next: Entry | undefined;
 }
 
+/** Orders the records of a key across partitions. See key-handover.ts. */
+export interface KeyGate {
+  /** Whether a record that is the first with its key in its partition must wait. The gate later calls `admit`. */
+  holds(entry: Entry): boolean;
+  /** The first record with this key in a partition is finished. */
+  finished(keyHash: number, nowMs: number): void;
+}
+
 interface KeyQueue {
   first: Entry;
   last: Entry;
@@ -86,6 +94,9 @@ export class SharePartition {
   unsentBytes = 0;
   /** The size of the largest record that has been read, or 0 if none has. */
   maxRecordBytes = 0;
+  /** The highest timestamp that has been read. */
+  maxReadTimestampMs = -Infinity;
+  gate: KeyGate | undefined;
   readonly #unsettled = new UnsettledKeys();
   readonly #entries = new Map<number, Entry>();
   readonly #lines = new Map<number, KeyQueue>();
@@ -136,7 +147,7 @@ export class SharePartition {
 
   /** Whether this delivery depends on records in the coordinator's log that may not be committed yet. */
   isUnsettled({ deliveries, keyHash }: Entry): boolean {
-    return deliveries > 1 || (keyHash >= 0 && this.#unsettled.has(keyHash));
+    return deliveries > 1 || (keyHash >= 0 && (this.gate !== undefined || this.#unsettled.has(keyHash)));
   }
 
   get canBufferMore(): boolean {
@@ -152,6 +163,24 @@ export class SharePartition {
 
   find(offset: number): Entry | undefined {
     return this.#entries.get(offset);
+  }
+
+  firstWithKey(keyHash: number): Entry | undefined {
+    return this.#lines.get(keyHash)?.first;
+  }
+
+  hasKeyedRecordUntil(timestampMs: number): boolean {
+    for (const entry of this.#entries.values()) if (entry.keyHash >= 0 && entry.timestampMs <= timestampMs) return true;
+    return false;
+  }
+
+  /** Makes a held entry ready or waiting, unless an earlier record with its key is unfinished. */
+  admit(entry: Entry | undefined, nowMs: number): void {
+    if (entry?.state !== 'held') return;
+    const { gate } = this;
+    const mustWait =
+      gate !== undefined && entry.keyHash >= 0 && (this.firstWithKey(entry.keyHash) !== entry || gate.holds(entry));
+    if (!mustWait) this.#wake(entry, nowMs);
   }
 
   // --- reading ---
@@ -176,6 +205,7 @@ export class SharePartition {
     this.#readyCount = 0;
     this.#lookedUp = 0;
     this.#readOffset = -1;
+    this.maxReadTimestampMs = -Infinity;
   }
 
   /** Adds the records read up to `nextOffset`, in order. Missing offsets are treated as gaps in the log. */
@@ -184,6 +214,7 @@ export class SharePartition {
       const { offset, deliverAtMs, bytes = 0 } = record;
       if (offset < this.#readOffset) continue;
       this.maxRecordBytes = Math.max(this.maxRecordBytes, bytes);
+      this.maxReadTimestampMs = Math.max(this.maxReadTimestampMs, record.timestampMs);
       this.progress.skip(this.#readOffset, offset);
       this.#readOffset = offset + 1;
       if (this.progress.isFinished(offset)) continue;
@@ -243,7 +274,7 @@ export class SharePartition {
       return;
     }
     if (entry.keyHash >= 0) this.#lines.set(entry.keyHash, { first: entry, last: entry });
-    this.#wake(entry, nowMs);
+    this.admit(entry, nowMs);
   }
 
   /** Makes an entry ready or waiting once it is the first with its key. */
@@ -425,11 +456,9 @@ export class SharePartition {
     if (line?.first !== entry) return;
     let next = entry.next;
     while (next?.state === 'gone') next = next.next;
-    if (next === undefined) {
-      this.#lines.delete(entry.keyHash);
-      return;
-    }
-    line.first = next;
-    this.#wake(next, nowMs);
+    if (next === undefined) this.#lines.delete(entry.keyHash);
+    else line.first = next;
+    if (this.gate === undefined) this.admit(next, nowMs);
+    else this.gate.finished(entry.keyHash, nowMs);
   }
 }

@@ -89,10 +89,16 @@ export class PartitionForwarder {
    * Appends batches after all earlier ones from this forwarder. Rejects with the leader's error, or with
    * REQUEST_TIMED_OUT after `timeoutMs`. Holds a view of `batches` until then.
    */
-  append(batches: Buffer, timeoutMs: number, condition?: WireCondition, traceparent?: string): Promise<AppendResult> {
+  append(
+    batches: Buffer,
+    timeoutMs: number,
+    condition?: WireCondition,
+    traceparent?: string,
+    partitionCount?: number,
+  ): Promise<AppendResult> {
     return new Promise((resolve, reject) => {
       const deadlineMs = this.#router.environment.clock.monotonic() + timeoutMs;
-      const batch = new ForwardedBatch(batches, deadlineMs, condition, traceparent, (outcome) => {
+      const batch = new ForwardedBatch(batches, deadlineMs, condition, traceparent, partitionCount, (outcome) => {
         if (isFailure(outcome)) reject(outcome);
         else resolve(outcome);
       });
@@ -117,6 +123,7 @@ class ForwardedBatch implements OutboundBatch {
     readonly deadlineMs: number,
     readonly condition: WireCondition | undefined,
     readonly traceparent: string | undefined,
+    readonly partitionCount: number | undefined,
     onSettled: (outcome: AppendResult | BarnabasError) => void,
   ) {
     this.#onSettled = onSettled;
@@ -163,7 +170,9 @@ class ForwardFeed implements BatchFeed<ForwardedBatch> {
     const isGap = isSequenceGap(error);
     const isOwnGap = isGap && !isOldest;
     const canResend = batch.isIdempotent || !batch.isUncertain;
-    const isForClient = this.#persistentErrors.isForClient(error, isOldest, isBehind);
+    // Partitions were added, so the sender must choose the partition again.
+    const isMisplaced = Number(error.facts?.['partitionCount']) > (batch.partitionCount ?? Infinity);
+    const isForClient = isMisplaced || this.#persistentErrors.isForClient(error, isOldest, isBehind);
     if (isOwnGap || (error.retriable && canResend && !isForClient)) return { kind: 'retry' };
     // A conflict is definite, because a leader detects a duplicate before it checks the condition.
     if (error.errorName === 'APPEND_CONFLICT') return { kind: 'fail', error };

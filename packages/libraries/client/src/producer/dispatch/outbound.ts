@@ -33,6 +33,8 @@ export interface OutboundBatch extends BatchSize {
   readonly condition?: WireCondition | undefined;
   /** The caller's trace context, if the send is traced. */
   readonly traceparent?: string | undefined;
+  /** The topic's partition count, if the batch must be written only while that is current. */
+  readonly partitionCount?: number | undefined;
   /** Monotonic time at which the batch fails with REQUEST_TIMED_OUT. */
   readonly deadlineMs: number;
   /** The number of send attempts. Maintained by the sender. */

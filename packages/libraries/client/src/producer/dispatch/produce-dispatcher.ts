@@ -495,7 +495,8 @@ function toEntry({ sender, batches, leader }: Part): v1.ProduceEntry {
   const payload: v1.ProduceEntry['payload'] =
     condition === undefined ? plain : { $case: 'conditional', conditional: { ...condition, payload: plain } };
   const traceparent = batches.find((one) => one.traceparent !== undefined)?.traceparent;
-  return { topic, partition, payload, currentLeaderEpoch: leader.leaderEpoch, traceparent };
+  const partitionCount = batches.find((one) => one.partitionCount !== undefined)?.partitionCount;
+  return { topic, partition, payload, currentLeaderEpoch: leader.leaderEpoch, traceparent, partitionCount };
 }
 
 function outcomeOf(result: v1.ProduceResult | undefined): AppendResult | BarnabasError {

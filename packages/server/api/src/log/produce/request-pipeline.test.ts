@@ -18,7 +18,7 @@ const REJECTED: WriteOutcome = { kind: 'refused', error: new BarnabasError('NOT_
 class Rig {
   readonly time = new VirtualTime();
   readonly budget = new WriteBudget({ totalBytes: 1_000_000, streamBytes: 1_000_000 });
-  readonly partitionsOf = jest.fn(async () => 1);
+  readonly partitionsOf = jest.fn(async () => [1]);
   readonly responses: v1.ProduceStreamResponse[] = [];
   readonly stream = {
     handle: jest.fn<void, Parameters<Stream['handle']>>(),
@@ -99,10 +99,10 @@ test('a request is charged while it waits for the earlier one, and reports only 
 });
 
 test('a request that is batched first does not overtake an earlier one', async () => {
-  const [rig, creation] = [new Rig(), deferred<number>()];
+  const [rig, creation] = [new Rig(), deferred<number[]>()];
   rig.partitionsOf.mockReturnValueOnce(creation.promise);
   await rig.send([1, 2]);
-  creation.resolve(1);
+  creation.resolve([1]);
   await nextTurn();
   expect(rig.written).toEqual([1]);
 });

@@ -17,6 +17,7 @@ import {
   isInternalTopic,
   lineageMessage,
   nodeEndpointOf,
+  recentPartitionCounts,
   topicNameProblem,
 } from '@barnabas/metadata';
 import type { BrokerImage, ImageChanges, MetadataPublisher, MetadataSource, TopicImage } from '@barnabas/metadata';
@@ -94,6 +95,14 @@ export class FollowedView implements ClusterView, MetadataPublisher {
     const topic = this.topic(name);
     if (topic !== undefined) return topic;
     throw this.#missing(name);
+  }
+
+  /** See `recentPartitionCounts`. Throws as `knownTopic` does. */
+  partitionCounts(name: string, nowMs: number): readonly number[] {
+    const { image } = this.#parts.source;
+    const topic = image.topics.named(name);
+    if (topic === undefined) throw this.#missing(name);
+    return recentPartitionCounts(image, topic, nowMs);
   }
 
   /** The topic's configuration overrides. */

@@ -1,7 +1,7 @@
 /**
  * A client with stale metadata, which asks deposed leaders where their partitions end.
  *
- * end-offset   ListOffsets never reports an end below records that were committed before the leader's lease expired
+ * end-offset   ListOffsets never reports an end below records that were committed before the call
  */
 import { v1 } from '@barnabas/protocol';
 import { Violation } from '../../kernel/violation.js';
@@ -11,32 +11,30 @@ import { ClientProcess } from './client-process.js';
 
 export class EndOffsetReader {
   readonly #process: ClientProcess;
-  /** The committed end offsets in the previous round. */
-  readonly #ends = new Map<PartitionTruth, number>();
 
-  constructor(private readonly cluster: Cluster) {
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly pauseMs = 3 * cluster.plan.brokerConfig['broker.heartbeat.interval.ms'],
+  ) {
     this.#process = new ClientProcess(cluster, 'end-offset-reader');
     this.#round();
   }
 
   #round(): void {
-    const { truth, brokers, image, plan } = this.cluster;
+    const { truth, brokers, image } = this.cluster;
     for (const partition of truth.partitions()) {
       const leader = image?.topics.partition(partition.topicId, partition.partition)?.leader;
       for (const { id, name, node } of brokers) {
         const leads = node?.driver.findById(partition.topicId, partition.partition)?.isLeader === true;
         if (leads && leader !== undefined && leader !== id) void this.#ask(name, partition);
       }
-      this.#ends.set(partition, partition.endOffset);
     }
-    // The lease lasts two intervals, on a clock that may run slow.
-    const pauseMs = 3 * plan.brokerConfig['broker.heartbeat.interval.ms'];
-    this.cluster.scheduleFault(pauseMs, 'end offsets are read', () => this.#round());
+    this.cluster.scheduleFault(this.pauseMs, 'end offsets are read', () => this.#round());
   }
 
   async #ask(broker: string, truth: PartitionTruth): Promise<void> {
     const { topic, topicId, partition, name } = truth;
-    const committed = this.#ends.get(truth) ?? 0;
+    const committed = truth.endOffset;
     const entries = [{ topic, topicId, partition, spec: { $case: 'latest' as const, latest: true } }];
     const log = this.#process.connector.channel(`${broker}:7700`).client(v1.LogServiceDefinition);
     this.cluster.counters.count('end offsets asked of deposed leaders');

@@ -113,7 +113,14 @@ export interface ProduceEntry {
    * The sender's W3C trace context, under which servers with tracing enabled record their spans. If absent, the call's
    * `traceparent` header is used, if any. A malformed value is treated as absent.
    */
-  traceparent?: string | undefined;
+  traceparent?:
+    | string
+    | undefined;
+  /**
+   * With `partition`: the partition count from which the sender derived it. A leader that knows another count rejects
+   * the entry with LEADER_NOT_AVAILABLE and writes nothing. Gateways set it for requests with a request_id.
+   */
+  partitionCount?: number | undefined;
 }
 
 /**
@@ -972,7 +979,14 @@ export const RequestSeries = {
 };
 
 function createBaseProduceEntry(): ProduceEntry {
-  return { topic: "", partition: undefined, payload: undefined, currentLeaderEpoch: undefined, traceparent: undefined };
+  return {
+    topic: "",
+    partition: undefined,
+    payload: undefined,
+    currentLeaderEpoch: undefined,
+    traceparent: undefined,
+    partitionCount: undefined,
+  };
 }
 
 export const ProduceEntry = {
@@ -999,6 +1013,9 @@ export const ProduceEntry = {
     }
     if (message.traceparent !== undefined) {
       writer.uint32(58).string(message.traceparent);
+    }
+    if (message.partitionCount !== undefined) {
+      writer.uint32(64).int32(message.partitionCount);
     }
     return writer;
   },
@@ -1059,6 +1076,13 @@ export const ProduceEntry = {
 
           message.traceparent = reader.string();
           continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.partitionCount = reader.int32();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1095,6 +1119,7 @@ export const ProduceEntry = {
     }
     message.currentLeaderEpoch = object.currentLeaderEpoch ?? undefined;
     message.traceparent = object.traceparent ?? undefined;
+    message.partitionCount = object.partitionCount ?? undefined;
     return message;
   },
 };

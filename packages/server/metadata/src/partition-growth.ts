@@ -1,0 +1,66 @@
+/**
+ * Adding partitions moves keys to other partitions. The controller records each such change, so that whatever relies on
+ * a key's partition can follow the key, or fail with the reason.
+ * Protocol: docs/protocols/added-partitions.md.
+ */
+import { REQUEST_MEMORY_MS } from '@barnabas/protocol';
+import type { internal } from '@barnabas/protocol';
+import { GROWTH_PREFIX, stateRecord } from './controller-state.js';
+import { effectiveTopicValue } from './effective-config.js';
+import type { ConfiguredBroker } from './effective-config.js';
+import type { MetadataImage, TopicImage } from './image.js';
+
+type State = Pick<MetadataImage, 'controllerState'>;
+
+interface Growth {
+  /** The partition count before the change. */
+  readonly count: number;
+  /** The controller's time of the change. */
+  readonly atMs: number;
+}
+
+/** A request may be retried for REQUEST_MEMORY_MS. The rest allows for clocks that differ. */
+const RECENT_MS = 2 * REQUEST_MEMORY_MS;
+
+export const ALLOW_ADDED_PARTITIONS = 'key.index.allow.added.partitions';
+
+/** Oldest first. Changes that were no longer recent at the last one are omitted. */
+function growthOf({ controllerState }: State, topicId: string): Growth[] {
+  const changes = controllerState.get(GROWTH_PREFIX + topicId)?.split(',') ?? [];
+  return changes.map((text) => {
+    const [count = 0, atMs = 0] = text.split('@').map(Number);
+    return { count, atMs };
+  });
+}
+
+function recentGrowthOf(image: State, topicId: string, nowMs: number): Growth[] {
+  return growthOf(image, topicId).filter(({ atMs }) => nowMs - atMs < RECENT_MS);
+}
+
+/** Records that partitions are added to `topic`, which is the topic before the change. */
+export function growthRecord(image: State, topic: TopicImage, nowMs: number): internal.MetadataRecord {
+  const changes = [...recentGrowthOf(image, topic.id, nowMs), { count: topic.partitions.length, atMs: nowMs }];
+  return stateRecord(GROWTH_PREFIX + topic.id, changes.map(({ count, atMs }) => `${count}@${atMs}`).join());
+}
+
+/** When partitions were last added to the topic, or undefined if no such change is recorded. */
+export function lastGrowthMs(image: State, topicId: string): number | undefined {
+  return growthOf(image, topicId).at(-1)?.atMs;
+}
+
+/** The partition counts by which a request that is retried now may have been partitioned. The current one is first. */
+export function recentPartitionCounts(image: State, topic: TopicImage, nowMs: number): number[] {
+  const earlier = recentGrowthOf(image, topic.id, nowMs).map(({ count }) => count);
+  return [topic.partitions.length, ...earlier.reverse()];
+}
+
+/** Whether the topic has a key index that expects all records of a key in the partition that the key hashes to. */
+export function requiresStableKeys(image: MetadataImage, topic: string, broker?: ConfiguredBroker): boolean {
+  return (
+    effectiveTopicValue(image, topic, 'key.index.enable', broker) &&
+    !effectiveTopicValue(image, topic, ALLOW_ADDED_PARTITIONS, broker)
+  );
+}
+
+/** Explains why a topic cannot have both a key index and added partitions. */
+export const MOVED_KEYS_ADVICE = `Added partitions move keys, so conditional appends and key lookups would miss a key's earlier records. Copy the records to a new topic instead. If the topic was empty, or its producers choose partitions themselves, first set ${ALLOW_ADDED_PARTITIONS}=true.`;
