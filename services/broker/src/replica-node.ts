@@ -60,6 +60,7 @@ export class ReplicaNode {
     const logs = await options.openLogs({
       ...logManagerOptions(options, (log, error) => opened.node?.driver.logFailed(log.topicId, log.partition, error)),
       peers: options.peers,
+      minFreeBytes: options.config['barnabas.log.min.free.bytes'],
       isCordoned: (directory) => options.configs.isCordoned(directory) || diskSpace.isFull(directory),
       ...(remote === undefined ? {} : { remote }),
     });

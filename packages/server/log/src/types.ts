@@ -15,6 +15,7 @@ import type {
 } from '@barnabas/common';
 import type { BarnabasError, BatchBudget } from '@barnabas/protocol';
 import type { Disk, DiskSpace, StoreFactory } from '@barnabas/store';
+import type { LogCopy } from './directories/log-directory.js';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
 import type { AppendCondition, KeyReadRequest, KeyReadResult } from './key-index/types.js';
 import type { AcceptedLoss } from './directories/checkpoints.js';
@@ -423,12 +424,12 @@ export interface DeleteLogOptions {
   /** Asked once, a minute later. If the reason justifies it, the stray log is removed before `keepMs` has passed. */
   readonly laterReason?: (() => DestructionReason) | undefined;
   /**
-   * The log is damaged, and is about to be copied from its leader. Its files are moved aside until the log is
-   * deleted. A log that only lacks its latest records is kept instead.
+   * The log is damaged, and is about to be copied from its leader. Its files are moved aside until
+   * `releaseDamagedCopies`. A log that only lacks its latest records is kept instead.
    */
   readonly isDamaged?: boolean;
-  /** Keeps the copies that were moved aside as damaged. They may have records that every current replica has lost. */
-  readonly keepsDamagedCopies?: boolean;
+  /** The reason to destroy a damaged log that does not fit beside its replacement. If it fails, the call rejects. */
+  readonly reasonIfFull?: DestructionReason;
 }
 
 /** All logs of one broker. They share the directory lock, the limit on open databases and the tail cache. */
@@ -450,12 +451,16 @@ export interface LogManager {
   /** Removes the log immediately. By default its files are deleted after `fileDeleteDelayMs`. */
   deleteLog(topicId: string, partition: number, options?: DeleteLogOptions): Promise<void>;
   /**
-   * Durably copies an open log's local records from `fromOffset` on to a directory that only an operator removes, and
+   * Durably copies an open log's local records from `fromOffset` on to a directory that is kept indefinitely, and
    * returns its location. With `keepMs`, the copy expires instead. Nothing may be appended meanwhile.
    */
   copyAside(partition: TopicPartition, fromOffset?: number, keepMs?: number): Promise<string>;
-  /** Starts to remove a deleted topic's stray logs and copies, except those that are kept indefinitely. */
-  removeExpiringCopies(topicId: string): void;
+  /** Starts to remove a deleted topic's stray logs and copies. */
+  removeCopiesOf(topicId: string): void;
+  /** The stray logs and copies that are kept indefinitely. */
+  keptCopies(): readonly LogCopy[];
+  /** Starts to reduce the damaged copies of an in-sync log to the records that it lacks, and removes them if none. */
+  releaseDamagedCopies(log: PartitionLog): void;
   /** Every log on disk, open or not. The broker compares them with its metadata to find stray logs. */
   storedLogs(options?: { readonly skipsHungDisks: boolean }): Promise<readonly StoredLog[]>;
   /** The partitions that have a stray log, as TOPIC_ID/PARTITION. */
@@ -508,6 +513,8 @@ export interface LogManagerOptions {
   readonly moreDirectories?: readonly string[];
   /** The monitors of the directories. A hung one gets no new logs, and does not delay calls that concern all. */
   readonly disks?: readonly DiskMonitor[] | undefined;
+  /** barnabas.log.min.free.bytes, which copies of records must leave free. Default: -1. */
+  readonly minFreeBytes?: number;
   /** Whether a directory currently accepts no new logs. If all directories are cordoned, cordoning is ignored. */
   readonly isCordoned?: (directory: string) => boolean;
   /** A directory that belongs to another cluster or node is rejected. */

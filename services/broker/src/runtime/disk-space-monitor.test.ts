@@ -1,7 +1,8 @@
 /** When a disk counts as full, and which writes it then rejects. */
 import { silentLogger } from '@barnabas/common';
 import type { DiskSpace } from '@barnabas/store';
-import { DiskSpaceMonitor, reserveOf } from './disk-space-monitor.js';
+import { reserveOf } from '@barnabas/log';
+import { DiskSpaceMonitor } from './disk-space-monitor.js';
 
 const MIB = 1024 * 1024;
 const disks = new Map<string, DiskSpace>();

@@ -7,6 +7,7 @@
  * Owns: the decision that a directory is full. Independent of the log format and of the writer.
  */
 import type { Clock, Logger } from '@barnabas/common';
+import { reserveOf } from '@barnabas/log';
 import type { LogManager } from '@barnabas/log';
 import { isInternalTopic } from '@barnabas/metadata';
 import type { BarnabasError, internal } from '@barnabas/protocol';
@@ -48,16 +49,6 @@ const RESUME_FRACTION = 0.125;
 const OPENING_BYTES = 8 * MIB;
 /** Maximum number of partitions that are logged by name when a disk is full. */
 const MAX_LOGGED_PARTITIONS = 5;
-
-/**
- * The default reserve. LevelDB rewrites up to 4 MiB for each partition that it opens, and copies more when a deletion
- * ends inside a table. Measured after a restart with 30 partitions on a 100 MB disk: with a 25 MB reserve all open at
- * once; with 8 or 15 MB some wait for others to finish, but deletions still work. Small disks cannot spare more than a
- * fifth.
- */
-export function reserveOf(totalBytes: number): number {
-  return Math.min(1024 * MIB, Math.max(totalBytes / 20, Math.min(32 * MIB, totalBytes / 5)));
-}
 
 export class DiskSpaceMonitor {
   readonly #freeSpace = new Map<string, FreeSpace>();
@@ -125,7 +116,7 @@ export class DiskSpaceMonitor {
     const manager = logs();
     const disk = manager?.diskNow?.(directory);
     if (disk === undefined) return undefined;
-    const reserveBytes = minFreeBytes < 0 ? reserveOf(disk.totalBytes) : minFreeBytes;
+    const reserveBytes = reserveOf(disk.totalBytes, minFreeBytes);
     // Count writes in flight as space already used.
     let unstableBytes = 0;
     for (const log of manager?.logs() ?? []) unstableBytes += log.unstableBytes;

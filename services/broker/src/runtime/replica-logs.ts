@@ -258,9 +258,21 @@ export class ReplicaLogs {
 
   /** Moves a corrupt log aside, so that the replica can be copied from its leader. */
   replace(partition: ReplicaPartition): void {
-    this.#afterFileWork(partition, () =>
-      this.#forget(partition, (logs) => (topicId, number) => logs.deleteLog(topicId, number, { isDamaged: true })),
-    );
+    const { strays, logger } = this.options;
+    const options = { isDamaged: true, reasonIfFull: strays.reasonToRefetch(partition) };
+    const remove = (logs: LogManager): Promise<void> =>
+      logs.deleteLog(partition.topicId, partition.partition, options).catch((thrown: unknown) => {
+        const error = toBarnabasError(thrown);
+        if (error.facts?.['kind'] !== 'no-space') throw thrown;
+        const action = 'free disk space, or reassign the replica; the broker retries';
+        logger.error('Cannot replace a damaged log', {
+          topic: partition.topic,
+          partition: partition.partition,
+          error,
+          action,
+        });
+      });
+    this.#afterFileWork(partition, () => this.#forget(partition, (logs) => () => remove(logs)));
   }
 
   /** Resolves when the pending file operations have finished. */

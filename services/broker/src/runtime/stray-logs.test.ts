@@ -19,18 +19,25 @@ function imageAfterUncleanElection() {
   return decodeImageFile(Buffer.concat([...encodeImageFile(delta.apply({ offset: 4, term: 1 }))]));
 }
 
+function fakeLogs() {
+  return {
+    storedLogs: jest.fn(),
+    log: jest.fn(),
+    deleteLog: jest.fn(),
+    keptCopies: jest.fn().mockReturnValue([]),
+    removeCopiesOf: jest.fn(),
+    releaseDamagedCopies: jest.fn(),
+    rule: new DestructionRule({ logger }),
+  };
+}
+
 test.each([
   ['kept if it has not followed the new leader', { latestEpoch: 0 }, true],
   ['kept if it is not open', {}, true],
   ['deleted if it has records of the new leader', { latestEpoch: 1 }, false],
   ['deleted if it has adopted the loss', { latestEpoch: 0, losses: [{ leaderEpoch: 1, offset: 3 }] }, false],
 ])('a replica that is removed after an unclean election is %s', async (_, state, isKept) => {
-  const logs = {
-    storedLogs: jest.fn(),
-    deleteLog: jest.fn(),
-    removeExpiringCopies: jest.fn(),
-    rule: new DestructionRule({ logger }),
-  };
+  const logs = fakeLogs();
   const strays = new StrayLogs({
     nodeId: 1,
     logs,
@@ -40,7 +47,7 @@ test.each([
     logger,
   });
   await strays.planRemoval({ topic: 'orders', ...ID, ...state }, true, false, 1)();
-  expect(logs.deleteLog.mock.calls).toEqual([['id', 0, isKept ? { keepMs: 9e14 } : { keepsDamagedCopies: true }]]);
+  expect(logs.deleteLog.mock.calls).toEqual([isKept ? ['id', 0, { keepMs: 9e14 }] : ['id', 0]]);
 });
 
 test('a replica that a reduction removes is spare only if two others remain in sync', async () => {
@@ -52,12 +59,7 @@ test('a replica that a reduction removes is spare only if two others remain in s
     delta.replay({ record: { $case: 'partition', partition } });
     return delta.apply({ offset: 2, term: 1 });
   };
-  const logs = {
-    storedLogs: jest.fn(),
-    deleteLog: jest.fn(),
-    removeExpiringCopies: jest.fn(),
-    rule: new DestructionRule({ logger }),
-  };
+  const logs = fakeLogs();
   const strays = new StrayLogs({ nodeId: 1, logs, image, isDisputed: () => false, keepMs: 1, logger });
   await strays.planRemoval({ topic: 'orders', ...ID }, false, true, 0)();
   const { keepMs, laterReason } = logs.deleteLog.mock.calls[0][2];
@@ -72,12 +74,7 @@ test.each([
   ['has missed an election', true, false, 0],
   ['has missed an election before a reduction', false, true, 0],
 ])('a moved replica that %s is reported, and kept until it expires', async (_, isWitnessed, isReduction, epoch) => {
-  const logs = {
-    storedLogs: jest.fn(),
-    deleteLog: jest.fn(),
-    removeExpiringCopies: jest.fn(),
-    rule: new DestructionRule({ logger }),
-  };
+  const logs = fakeLogs();
   const report = jest.spyOn(logs.rule, 'reportSetAside');
   const image = imageAfterUncleanElection;
   const strays = new StrayLogs({ nodeId: 1, logs, image, isDisputed: () => false, keepMs: 5, logger });
@@ -86,13 +83,8 @@ test.each([
   expect(report).toHaveBeenCalledTimes(1);
 });
 
-test('copies that expire are removed if their topic is deleted, but not if a snapshot merely lacks it', () => {
-  const logs = {
-    storedLogs: jest.fn(),
-    deleteLog: jest.fn(),
-    removeExpiringCopies: jest.fn(),
-    rule: new DestructionRule({ logger }),
-  };
+test('copies are removed if their topic is deleted, but not if a snapshot merely lacks it', () => {
+  const logs = fakeLogs();
   const strays = new StrayLogs({
     nodeId: 1,
     logs,
@@ -103,7 +95,7 @@ test('copies that expire are removed if their topic is deleted, but not if a sna
   });
   const { removedTopics } = changesBetween(imageAfterUncleanElection(), emptyImage);
   strays.metadataChanged({ removedTopics, isSnapshot: true });
-  expect(logs.removeExpiringCopies).not.toHaveBeenCalled();
+  expect(logs.removeCopiesOf).not.toHaveBeenCalled();
   strays.metadataChanged({ removedTopics });
-  expect(logs.removeExpiringCopies.mock.calls).toEqual([['id']]);
+  expect(logs.removeCopiesOf.mock.calls).toEqual([['id']]);
 });

@@ -18,7 +18,8 @@ import type { LogState } from './disputes.js';
 const KEEP_INDEFINITELY_MS = 9e14;
 const NO_EXPIRY = {
   keepMs: KEEP_INDEFINITELY_MS,
-  action: 'the log is kept until you remove it, or its partition is assigned here again; see docs/recovery.md',
+  action:
+    'the log is kept until you run "barnabas copies remove", or its partition is assigned here again; see docs/recovery.md',
 };
 
 const NOT_COMPARED: DestructionReason = {
@@ -28,7 +29,10 @@ const NOT_COMPARED: DestructionReason = {
 
 export interface StrayLogsOptions {
   readonly nodeId: number;
-  readonly logs: Pick<LogManager, 'storedLogs' | 'deleteLog' | 'removeExpiringCopies' | 'rule'>;
+  readonly logs: Pick<
+    LogManager,
+    'storedLogs' | 'log' | 'deleteLog' | 'keptCopies' | 'removeCopiesOf' | 'releaseDamagedCopies' | 'rule'
+  >;
   readonly image: () => MetadataImage;
   readonly isDisputed: (log: LogState) => boolean;
   /** barnabas.log.stray.delete.delay.ms. */
@@ -50,16 +54,36 @@ export class StrayLogs {
     return this.options.isDisputed(log);
   }
 
-  /** A topic that a snapshot lacks may have been forgotten instead of deleted. */
+  /** The reason to destroy a replica that is about to be fetched again. */
+  reasonToRefetch(log: LogState): DestructionReason {
+    return this.#reason(log, false);
+  }
+
   metadataChanged({ removedTopics, isSnapshot }: Pick<ImageChanges, 'removedTopics' | 'isSnapshot'>): void {
     const { logs, image } = this.options;
+    // A topic that a snapshot lacks may have been forgotten instead of deleted.
     for (const topicId of removedTopics.keys())
-      if (isSnapshot !== true || wasDeleted(image(), topicId)) logs.removeExpiringCopies(topicId);
+      if (isSnapshot !== true || wasDeleted(image(), topicId)) logs.removeCopiesOf(topicId);
+    this.#reviewKeptCopies();
+  }
+
+  /** Removes the copies of topics that were deleted while the broker was down, and those of replicas that have healed. */
+  #reviewKeptCopies(): void {
+    const { nodeId, logs, image } = this.options;
+    for (const copy of logs.keptCopies()) {
+      const { topicId, partition, kind } = copy;
+      if (wasDeleted(image(), topicId)) logs.removeCopiesOf(topicId);
+      if (kind !== 'damaged' || image().topics.partition(topicId, partition)?.isr.includes(nodeId) !== true) continue;
+      const log = logs.log(topicId, partition);
+      // A dispute ends once the replica continues the new history, but the copy is from the old one.
+      if (log !== undefined && log.offline === undefined && !this.isDisputed(copy)) logs.releaseDamagedCopies(log);
+    }
   }
 
   /** Call only after the broker has caught up on metadata, since a stale image would make new logs look like strays. */
   async quarantine(): Promise<void> {
     const { nodeId, logs, image } = this.options;
+    this.#reviewKeptCopies();
     for (const log of await logs.storedLogs()) {
       if (image().topics.partition(log.topicId, log.partition)?.replicas.includes(nodeId) !== true)
         await this.planRemoval(log, false)();
@@ -94,10 +118,9 @@ export class StrayLogs {
         await logs.deleteLog(topicId, partition, { keepMs: expiry.keepMs });
         return rule.reportSetAside(decision, `${name}.*.stray-* in the log directory`, expiry.action);
       }
-      const keepsDamagedCopies = decision.reason.kind !== 'requested';
       // A truncation may have finished its copy since the topic was deleted.
-      if (isWitnessed && decision.reason.kind === 'requested') logs.removeExpiringCopies(topicId);
-      if (isWitnessed) return logs.deleteLog(topicId, partition, { keepsDamagedCopies });
+      if (isWitnessed && decision.reason.kind === 'requested') logs.removeCopiesOf(topicId);
+      if (isWitnessed) return logs.deleteLog(topicId, partition);
       if (isReduction && this.#spareReason(log).kind === 'held-elsewhere')
         return logs.deleteLog(topicId, partition, { keepMs, laterReason: () => this.#spareReason(log) });
       logger.warn('Moving a stray log aside because its partition is not assigned to this broker', {

@@ -1,15 +1,17 @@
 /**
  * Takes a directory's logs out of use, and removes their files later. A stray log is one that the metadata no longer
- * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again. The damaged
- * copies of a log are kept until its topic is deleted.
+ * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again. A damaged
+ * log is kept until the replica that replaces it is known to have its records. No copy outlives its topic.
  */
 import { ConcurrencyLimit, expiryNow, formatPartition, partitionDataId } from '@barnabas/common';
 import type { DestructionDecision, DestructionReason, DestructionRule, Timer } from '@barnabas/common';
+import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
 import { rethrowFor } from '../storage-errors.js';
 import type { DeleteLogOptions, LogId, PartitionLog, StoredLog, TopicPartition } from '../types.js';
 import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { destructionTarget } from '../log-destruction.js';
+import { batchesOfCopy, compareWithReplica } from './damaged-copies.js';
 import { SetAsideLogs } from './set-aside-logs.js';
 import {
   damagedName,
@@ -20,7 +22,6 @@ import {
   isUnfinishedCopy,
   keyIndexName,
   logOfAnyCopy,
-  logOfDamagedCopy,
   logOfKeyIndex,
   parseDirectoryName,
   strayName,
@@ -50,8 +51,10 @@ export class DeletedLogs {
   #isClosed = false;
   /** The locations of stray logs, by log. */
   readonly #strays = new Map<string, Set<string>>();
-  /** The locations of damaged copies, by log. */
-  readonly #damaged = new Map<string, string[]>();
+  /** The sizes of the damaged copies whose replicas are being fetched again, by name. */
+  readonly #refetching = new Map<string, number>();
+  /** The names of the damaged copies that have been compared with their replicas. */
+  readonly #compared = new Set<string>();
   /** The topic id of each stray log and copy that expires. */
   readonly #expiring = new Map<TryRemove, string>();
 
@@ -74,28 +77,53 @@ export class DeletedLogs {
     stored: StoredLog | undefined,
     options: DeleteLogOptions,
   ): Promise<void> {
-    const { keepMs, isDamaged = false, keepsDamagedCopies = false } = options;
+    const { keepMs, isDamaged = false } = options;
     const [{ files }, log] = [this, closed ?? stored];
-    if (keepMs === undefined && !isDamaged && !keepsDamagedCopies) await this.destroyDamaged(id);
     if (log === undefined) {
       // The checkpoint of a log whose directory is lost would keep it from being created again.
       if (keepMs === undefined && !this.strays().includes(partitionDataId(id))) await files.checkpoints.forget(id);
       return;
     }
+    const isKept = isDamaged && stored !== undefined && (await this.#keepsDamaged(stored, options.reasonIfFull));
     await files.destroyKeyIndex(log);
-    if (isDamaged && stored !== undefined) await this.#keepJournaled(stored);
+    if (isKept) await this.#keepJournaled(stored);
     if (keepMs === undefined) {
       // Replaying the journal's records is unnecessary, and impossible if the log is corrupt.
       await files.journal.discard(files.locationOf(log)).catch(rethrowFor(log));
       await files.checkpoints.forget(id);
     }
     if (stored === undefined) return;
-    if (isDamaged) return this.#moveAside(stored);
+    if (isKept) return this.#moveAside(stored);
     const until = files.options.clock.now() + (keepMs ?? 0);
     const location = await this.#rename(stored, keepMs === undefined ? deletedName(log) : strayName(log, until));
     if (keepMs !== undefined) return this.#addStray({ ...id, location, until }, options.laterReason);
     const remove = async (): Promise<void> => (this.#isClosed ? undefined : this.#destroy(location));
+    if (isDamaged) return remove();
     this.#after(closed?.config.fileDeleteDelayMs ?? 0, () => void this.#removals.run(remove));
+  }
+
+  /** Whether a damaged log fits beside its replacement. Throws if it does not, and may be the last copy. */
+  async #keepsDamaged(log: StoredLog, reasonIfFull: DestructionReason | undefined): Promise<boolean> {
+    const bytes = await this.files.stores.sizeOf(log.directory).catch(() => 0);
+    for (const name of this.#refetching.keys()) if (!this.setAside.kept.has(name)) this.#refetching.delete(name);
+    const pending = [...this.#refetching.values()].reduce((sum, size) => sum + size, 0);
+    if (this.setAside.fits(bytes, bytes + pending)) return true;
+    const reason = reasonIfFull ?? { kind: 'unknown', detail: 'no other copy is known' };
+    const decision = this.rule.decide(destructionTarget('replica', log), reason);
+    const partition = formatPartition(log);
+    if (decision.verdict === 'set-aside') {
+      throw new BarnabasError(
+        'KAFKA_STORAGE_ERROR',
+        `The damaged log of ${partition} stays offline, because the disk has no space for a second copy of ${bytes} bytes, and ${decision.objection}. Free disk space, or reassign the replica to another broker.`,
+        { kind: 'no-space' },
+      );
+    }
+    this.files.options.logger.warn('Removing a damaged log without keeping a copy, because the disk is too small', {
+      partition,
+      bytes,
+      action: 'none; other replicas have its records, and it is fetched again',
+    });
+    return false;
   }
 
   /** Moves this directory's copy of a log aside if it has no entries, and returns whether it did. */
@@ -119,12 +147,64 @@ export class DeletedLogs {
 
   async #moveAside(log: StoredLog): Promise<void> {
     const location = await this.#rename(log, damagedName(log, this.files.options.clock.now()));
-    this.#addDamaged(log, location);
+    this.#refetching.set(this.#nameAt(location), await this.files.stores.sizeOf(location).catch(() => 0));
     const detail = 'the log is damaged, so it cannot be compared with the copy that replaces it';
     const decision = this.rule.decide(destructionTarget('replica', log), { kind: 'unknown', detail });
-    const action =
-      'keep it until the partition is in sync and has the records that you expect; then it only takes space';
+    const action = 'none; it is removed once the replica is in sync and has its records';
     if (decision.verdict === 'set-aside') this.rule.reportSetAside(decision, location, action);
+  }
+
+  /** See `LogManager.releaseDamagedCopies`. */
+  releaseDamaged(log: PartitionLog): void {
+    for (const [name, copy] of this.setAside.kept) {
+      if (copy.kind !== 'damaged' || partitionDataId(copy) !== partitionDataId(log) || this.#compared.has(name))
+        continue;
+      this.#compared.add(name);
+      this.#refetching.delete(name);
+      this.#removals
+        .run(() => this.#release(name, log))
+        .catch((error: unknown) => {
+          if (this.#isClosed || !this.setAside.kept.has(name)) return;
+          // The replica has failed, and not the copy, so a later attempt may succeed.
+          if (error instanceof BarnabasError) this.#compared.delete(name);
+          this.files.options.logger.warn('Keeping a damaged log, because it cannot be compared with its replica', {
+            location: this.files.at(name),
+            error,
+            action: 'inspect it with "barnabas copies dump", and remove it with "barnabas copies remove"',
+          });
+        });
+    }
+  }
+
+  async #release(name: string, log: PartitionLog): Promise<void> {
+    const { files, rule } = this;
+    const location = files.at(name);
+    if (this.#isClosed) return;
+    const comparison = await compareWithReplica(location, files.unjournaled, log);
+    if (comparison === undefined || comparison.rest === 'damaged' || this.#isClosed) return;
+    const { heldToOffset, rest } = comparison;
+    if (rest === 'intact') {
+      const detail = 'a damaged log had records that the replica which replaced it lacks';
+      const decision = rule.decide(destructionTarget('records', log, { startOffset: heldToOffset }), {
+        kind: 'unknown',
+        detail,
+      });
+      const batches = batchesOfCopy(location, files.unjournaled, heldToOffset);
+      const smaller = await files.runSerialized(log, () => this.setAside.write(log, batches));
+      if (decision.verdict === 'set-aside') rule.reportSetAside(decision, smaller);
+    }
+    const held = { id: partitionDataId(log), endOffset: heldToOffset };
+    const copies = [{ holder: files.locationOf(log), ...held }];
+    await this.#removeKept(
+      name,
+      rule.decide({ kind: 'records', name: location, ...held }, { kind: 'held-elsewhere', copies }),
+    );
+  }
+
+  async #removeKept(name: string, { verdict }: DestructionDecision): Promise<void> {
+    if (verdict !== 'destroy' || this.#isClosed) return;
+    await this.#destroy(this.files.at(name));
+    this.setAside.forget(name);
   }
 
   /**
@@ -172,12 +252,22 @@ export class DeletedLogs {
     return location.slice(this.files.options.directory.length + 1);
   }
 
-  /** See `LogManager.removeExpiringCopies`. */
-  removeExpiringCopies(topicId: string): void {
+  /** See `LogManager.removeCopiesOf`. */
+  removeCopiesOf(topicId: string): void {
     if (this.#isClosed) return;
     const reason = { kind: 'requested', request: 'DeleteTopics', scope: { id: topicId } } as const;
     for (const [tryRemove, owner] of this.#expiring)
       if (owner === topicId && tryRemove(reason)) this.#expiring.delete(tryRemove);
+    for (const [name, copy] of this.setAside.kept) {
+      if (copy.topicId !== topicId) continue;
+      const location = this.files.at(name);
+      if (copy.kind === 'stray') this.#tryRemove({ ...copy, location, until: Infinity }, reason);
+      else {
+        const decision = this.rule.decide({ kind: 'records', name: location, id: partitionDataId(copy) }, reason);
+        void this.#removals.run(() => this.#removeKept(name, decision));
+      }
+      this.setAside.forget(name);
+    }
   }
 
   /** Destroys this directory's unused copy of a log, or sets it aside. */
@@ -204,25 +294,12 @@ export class DeletedLogs {
         if (names.includes(indexed)) this.files.keyIndexes.add(location);
         else await this.#destroy(location);
       }
-      const original = logOfDamagedCopy(name);
-      if (original !== undefined) this.#addDamaged(original, location);
       this.setAside.note(name);
       const [copied, until] = [logOfAnyCopy(name), expiryOfCopy(name)];
       if (copied !== undefined && until !== undefined) this.#expireCopy(copied, location, until);
       if (parsed?.isDeleted === true || isUnfinishedCopy(name)) await this.#destroy(location);
       if (parsed?.strayUntil !== undefined) this.#addStray({ ...parsed, location, until: parsed.strayUntil });
     }
-  }
-
-  #addDamaged(log: LogId, location: string): void {
-    this.#damaged.set(partitionDataId(log), [...(this.#damaged.get(partitionDataId(log)) ?? []), location]);
-  }
-
-  /** Never rejects. */
-  async destroyDamaged(log: LogId): Promise<void> {
-    const locations = this.#damaged.get(partitionDataId(log)) ?? [];
-    this.#damaged.delete(partitionDataId(log));
-    for (const location of locations) await this.#destroy(location);
   }
 
   /** The stray logs, by topic id and partition. */
@@ -238,7 +315,7 @@ export class DeletedLogs {
       this.files.options.logger.warn('Failed to remove the files of a deleted log', {
         location,
         error,
-        action: 'remove the directory manually, or wait for the retry at the next startup',
+        action: 'check the disk; the broker retries at the next startup',
       });
     }
   }
@@ -294,10 +371,14 @@ export class DeletedLogs {
     const locations = this.#strays.get(partitionDataId(partition));
     if (locations === undefined || (await this.files.find(partition).catch(rethrowFor(partition))) !== undefined)
       return;
+    // An operator may have removed one.
+    const names = new Set(locations.size === 0 ? [] : await this.files.names().catch(rethrowFor(partition)));
+    for (const stray of locations) if (!names.has(this.#nameAt(stray))) locations.delete(stray);
     const newest = [...locations].sort().at(-1);
     if (newest === undefined) return;
     await this.files.stores.rename(newest, location).catch(rethrowFor(partition));
     locations.delete(newest);
+    this.setAside.forget(this.#nameAt(newest));
     logger.warn('Restored a stray partition log because its partition was assigned to this broker again', {
       partition: formatPartition(partition),
       location,

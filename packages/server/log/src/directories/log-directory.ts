@@ -98,9 +98,21 @@ export function isSetAside(name: string): boolean {
   return log !== undefined && (KEPT_COPY.test(name) || (log.strayUntil ?? 0) >= NEVER_MS);
 }
 
-/** Whether a directory is set aside because its partition is not assigned to this broker. */
-export function isKeptStray(name: string): boolean {
-  return isSetAside(name) && !KEPT_COPY.test(name);
+/** A directory that holds a partition's records, but is not its log. */
+export interface LogCopy extends TopicPartition {
+  readonly kind: 'set-aside' | 'damaged' | 'stray';
+  /** Undefined if it is kept until an operator removes it, or its topic is deleted. */
+  readonly expiresAtMs: number | undefined;
+}
+
+/** Returns undefined for any other name. */
+export function logCopyOf(name: string): LogCopy | undefined {
+  const log = logOfAnyCopy(name);
+  if (log === undefined || (log.strayUntil === undefined && !KEPT_COPY.test(name))) return undefined;
+  const { topic, topicId, partition, strayUntil } = log;
+  const kind = strayUntil !== undefined ? 'stray' : logOfDamagedCopy(name) === undefined ? 'set-aside' : 'damaged';
+  const expiresAtMs = isSetAside(name) ? undefined : (strayUntil ?? expiryOfCopy(name));
+  return { topic, topicId, partition, kind, expiresAtMs };
 }
 
 export function keyIndexName(partition: TopicPartition): string {

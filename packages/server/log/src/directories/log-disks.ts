@@ -17,6 +17,7 @@ import { DiskIdentity } from './disk-identity.js';
 import type { LogConfig } from '../log-config.js';
 import { DEFAULT_LOG_LIMITS } from '../log-limits.js';
 import { endInterruptedMoves } from './interrupted-moves.js';
+import type { LogCopy } from './log-directory.js';
 import { LogMoves } from './log-moves.js';
 import { sampleLogs } from '../log-metrics.js';
 import { noSuchDirectory } from '../storage-errors.js';
@@ -202,10 +203,7 @@ class LogDisks implements LogManager {
     // A stray log is restored in the directory where it is kept, so keep its assignment.
     if (options.keepMs === undefined && options.isDamaged !== true) this.#leaving.add(id);
     await this.managersByLog.get(id)?.deleteLog({ topicId, partition }, options);
-    if (!this.#leaving.delete(id)) return;
-    this.#setManager(id, undefined);
-    if (options.keepsDamagedCopies === true) return;
-    await Promise.all(this.disks.map((disk) => disk.deleted.destroyDamaged({ topicId, partition })));
+    if (this.#leaving.delete(id)) this.#setManager(id, undefined);
   }
 
   async copyAside(partition: TopicPartition, fromOffset?: number, keepMs?: number): Promise<string> {
@@ -222,8 +220,16 @@ class LogDisks implements LogManager {
     return (await Promise.all(lists)).flatMap((logs) => logs ?? []);
   }
 
-  removeExpiringCopies(topicId: string): void {
-    for (const disk of this.disks) disk.deleted.removeExpiringCopies(topicId);
+  removeCopiesOf(topicId: string): void {
+    for (const disk of this.disks) disk.deleted.removeCopiesOf(topicId);
+  }
+
+  keptCopies(): readonly LogCopy[] {
+    return this.disks.flatMap((disk) => [...disk.deleted.setAside.kept.values()]);
+  }
+
+  releaseDamagedCopies(log: PartitionLog): void {
+    for (const disk of this.disks) disk.deleted.releaseDamaged(log);
   }
 
   strays(): readonly string[] {

@@ -77,32 +77,43 @@ test.each([false, true])(
   },
 );
 
-test.each([false, true])('only the copies that expire are removed with their topic (restart: %s)', async (restarts) => {
+test.each([false, true])('all copies are removed with their topic (restart: %s)', async (restarts) => {
   const world = new World();
   const other = { ...ORDERS, topicId: 'B'.repeat(22) };
   for (const log of [ORDERS, { ...ORDERS, partition: 99 }, other]) await world.open({}, log);
   const manager = await world.manager();
-  const kept = [await manager.copyAside(ORDERS), await manager.copyAside(other, 0, 1000)];
+  await manager.copyAside(ORDERS);
+  const kept = [await manager.copyAside(other), await manager.copyAside(other, 0, 1000)];
   expect(await manager.copyAside(ORDERS, 0, 1000)).not.toBe(await manager.copyAside(ORDERS, 0, 1000));
   await manager.deleteLog(ORDERS.topicId, ORDERS.partition, { keepMs: 1000 });
   await manager.deleteLog(ORDERS.topicId, 99, { keepMs: 9e14 });
   if (restarts) await world.stop();
-  (await world.manager()).removeExpiringCopies(ORDERS.topicId);
+  (await world.manager()).removeCopiesOf(ORDERS.topicId);
   await new Promise(setImmediate);
   const left = world.memory.locations().filter((location) => /\.(aside|stray)-/.test(location));
-  expect(left.sort()).toEqual([...kept, expect.stringContaining('-99.')]);
+  expect(left.sort()).toEqual(kept);
+  expect((await world.manager()).stats()).toMatchObject({ setAsideLogs: 1, strayLogs: 0 });
   await world.stop();
 });
 
-test('a copy that expires does not take the last free space', async () => {
+test('a copy does not take the last free space', async () => {
   const world = new World();
   (await world.open()).appendAsLeader(batchOf(['a']), { leaderEpoch: 0, now: world.time.now() });
   Object.assign(world.memory, { diskNow: () => ({ totalBytes: 1e9, usableBytes: 1e6 }) });
   const manager = await world.manager();
-  await expect(manager.copyAside(ORDERS, 0, 1000)).rejects.toMatchObject({ facts: { kind: 'no-space' } });
+  for (const keepMs of [1000, undefined])
+    await expect(manager.copyAside(ORDERS, 0, keepMs)).rejects.toMatchObject({ facts: { kind: 'no-space' } });
   expect(world.memory.locations().filter((location) => /aside|unfinished/.test(location))).toEqual([]);
   expect(world.offline).toEqual([]);
-  await expect(manager.copyAside(ORDERS)).resolves.toContain('.aside-');
+  await world.stop();
+});
+
+test('a partition whose stray log an operator has removed gets a new log', async () => {
+  const world = new World();
+  await world.open();
+  await (await world.manager()).deleteLog(ORDERS.topicId, ORDERS.partition, { keepMs: 9e14 });
+  await world.memory.destroy(world.memory.locations().find((location) => location.includes('.stray-')) ?? '');
+  expect((await world.open()).logEndOffset).toBe(0);
   await world.stop();
 });
 

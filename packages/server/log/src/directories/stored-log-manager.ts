@@ -285,8 +285,8 @@ export class StoredLogManager {
       openDatabases: this.files.journal.pool.size,
       tailCacheBytes: this.#cache.bytes,
       offlineLogs: this.logs().filter((log) => log.offline !== undefined).length,
-      setAsideLogs: this.deleted.setAside.count,
-      strayLogs: this.deleted.setAside.strayCount,
+      setAsideLogs: this.deleted.setAside.kept.size,
+      strayLogs: [...this.deleted.setAside.kept.values()].filter(({ kind }) => kind === 'stray').length,
       failedDirectories: this.checkpoints.failure === 'io' ? 1 : 0,
     };
   }

@@ -86,9 +86,10 @@ describe('a log that ends below its high watermark', () => {
     const copies = () => world.memory.locations().filter((location) => location.includes('.damaged-'));
     await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
     expect((await world.reopen()).logEndOffset).toBe(0);
-    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { keepsDamagedCopies: true });
+    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, {});
     expect(copies()).toHaveLength(1);
-    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition);
+    (await world.manager()).removeCopiesOf(TOPIC_ID);
+    await new Promise(setImmediate);
     expect(copies()).toEqual([]);
   });
 });
