@@ -108,7 +108,7 @@ groups:
           summary: "The {{ $labels.role }} disk on {{ $labels.instance }} is almost full: {{ $value | humanizePercentage }} is free."
           runbook: docs/runbooks.md#barnabasdiskfull
       - alert: BarnabasDataSetAside
-        expr: barnabas_log_set_aside_copies > 0 or barnabas_data_set_aside_total{kind!~"replica|records"} > 0
+        expr: barnabas_copies_to_review > 0 or barnabas_log_set_aside_copies > 0 or barnabas_data_set_aside_total{kind="tiered-objects"} > 0
         for: 1m
         labels: { severity: warning }
         annotations:

@@ -7821,7 +7821,9 @@ type DiskScrub struct {
 	// The bytes that the scrub has replaced in logs that stayed online.
 	RepairedBytes int64 `protobuf:"varint,6,opt,name=repaired_bytes,json=repairedBytes,proto3" json:"repaired_bytes,omitempty"`
 	// Logs that are still damaged or could not be read, with the reason. At most 100.
-	Problems      []string `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems []string `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The data that the node keeps for this directory outside its live logs. Absent if there is none.
+	Copies        *DiskCopies `protobuf:"bytes,8,opt,name=copies,proto3,oneof" json:"copies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7901,6 +7903,77 @@ func (x *DiskScrub) GetRepairedBytes() int64 {
 func (x *DiskScrub) GetProblems() []string {
 	if x != nil {
 		return x.Problems
+	}
+	return nil
+}
+
+func (x *DiskScrub) GetCopies() *DiskCopies {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+// A summary of what `barnabas copies list` shows on a node.
+type DiskCopies struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of copies.
+	Count int32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// Their total size.
+	SizeBytes int64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// The copies of journal files and metadata that wait for an operator. At most 100.
+	PathsToReview []string `protobuf:"bytes,3,rep,name=paths_to_review,json=pathsToReview,proto3" json:"paths_to_review,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskCopies) Reset() {
+	*x = DiskCopies{}
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[114]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskCopies) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskCopies) ProtoMessage() {}
+
+func (x *DiskCopies) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_admin_service_proto_msgTypes[114]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskCopies.ProtoReflect.Descriptor instead.
+func (*DiskCopies) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_admin_service_proto_rawDescGZIP(), []int{114}
+}
+
+func (x *DiskCopies) GetCount() int32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *DiskCopies) GetSizeBytes() int64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *DiskCopies) GetPathsToReview() []string {
+	if x != nil {
+		return x.PathsToReview
 	}
 	return nil
 }
@@ -8476,7 +8549,7 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x04role\x18\x01 \x01(\x0e2\x15.barnabas.v1.NodeRoleR\x04role\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x05R\x06nodeId\x12,\n" +
 	"\x05disks\x18\x03 \x03(\v2\x16.barnabas.v1.DiskScrubR\x05disks\x12(\n" +
-	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xf3\x01\n" +
+	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xb4\x02\n" +
 	"\tDiskScrub\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
@@ -8486,7 +8559,15 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\vtotal_bytes\x18\x05 \x01(\x03R\n" +
 	"totalBytes\x12%\n" +
 	"\x0erepaired_bytes\x18\x06 \x01(\x03R\rrepairedBytes\x12\x1a\n" +
-	"\bproblems\x18\a \x03(\tR\bproblems*\xea\x02\n" +
+	"\bproblems\x18\a \x03(\tR\bproblems\x124\n" +
+	"\x06copies\x18\b \x01(\v2\x17.barnabas.v1.DiskCopiesH\x00R\x06copies\x88\x01\x01B\t\n" +
+	"\a_copies\"i\n" +
+	"\n" +
+	"DiskCopies\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x05R\x05count\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x02 \x01(\x03R\tsizeBytes\x12&\n" +
+	"\x0fpaths_to_review\x18\x03 \x03(\tR\rpathsToReview*\xea\x02\n" +
 	"\x12ConfigResourceType\x12$\n" +
 	" CONFIG_RESOURCE_TYPE_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aCONFIG_RESOURCE_TYPE_TOPIC\x10\x01\x12\x1f\n" +
@@ -8585,7 +8666,7 @@ func file_barnabas_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
+var file_barnabas_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 119)
 var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(ConfigResourceType)(0),                     // 0: barnabas.v1.ConfigResourceType
 	(ConfigSource)(0),                           // 1: barnabas.v1.ConfigSource
@@ -8709,33 +8790,34 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	(*DescribeScrubResponse)(nil),               // 119: barnabas.v1.DescribeScrubResponse
 	(*NodeScrub)(nil),                           // 120: barnabas.v1.NodeScrub
 	(*DiskScrub)(nil),                           // 121: barnabas.v1.DiskScrub
-	nil,                                         // 122: barnabas.v1.NewTopic.ConfigsEntry
-	nil,                                         // 123: barnabas.v1.Tenant.ConfigsEntry
-	nil,                                         // 124: barnabas.v1.MirrorLink.ConfigsEntry
-	nil,                                         // 125: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 126: barnabas.v1.Error
+	(*DiskCopies)(nil),                          // 122: barnabas.v1.DiskCopies
+	nil,                                         // 123: barnabas.v1.NewTopic.ConfigsEntry
+	nil,                                         // 124: barnabas.v1.Tenant.ConfigsEntry
+	nil,                                         // 125: barnabas.v1.MirrorLink.ConfigsEntry
+	nil,                                         // 126: barnabas.v1.ClientQuota.ValuesEntry
+	(*Error)(nil),                               // 127: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	9,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
 	11,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	122, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
+	123, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
 	10,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
 	13,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	126, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	127, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
 	16,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	123, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	124, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
 	19,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	126, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	127, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
 	21,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
 	11,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
 	23,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	126, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	127, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
 	0,   // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
 	24,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
 	27,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
 	24,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
 	28,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	126, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	127, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
 	1,   // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
 	29,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
 	30,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
@@ -8746,25 +8828,25 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	2,   // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
 	35,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
 	24,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	126, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	127, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
 	37,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
 	39,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	126, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	127, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
 	40,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	43,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
 	3,   // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
 	40,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	46,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	126, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	127, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
 	47,  // 40: barnabas.v1.ElectLeadersResult.loss:type_name -> barnabas.v1.ElectionLoss
 	48,  // 41: barnabas.v1.ElectionLoss.lost_offsets:type_name -> barnabas.v1.LostOffsets
 	40,  // 42: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
 	51,  // 43: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
 	53,  // 44: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	126, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	127, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
 	52,  // 46: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	126, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	126, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	127, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	127, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
 	39,  // 49: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
 	60,  // 50: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
 	60,  // 51: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
@@ -8778,10 +8860,10 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	78,  // 59: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
 	5,   // 60: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
 	82,  // 61: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	126, // 62: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	127, // 62: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
 	85,  // 63: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
 	86,  // 64: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	124, // 65: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	125, // 65: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
 	10,  // 66: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
 	6,   // 67: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
 	87,  // 68: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
@@ -8789,17 +8871,17 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	90,  // 70: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
 	92,  // 71: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
 	93,  // 72: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	125, // 73: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	126, // 73: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
 	96,  // 74: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
 	99,  // 75: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	126, // 76: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	127, // 76: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
 	97,  // 77: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
 	98,  // 78: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
 	100, // 79: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
 	102, // 80: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
 	104, // 81: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
 	102, // 82: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	126, // 83: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	127, // 83: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
 	7,   // 84: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
 	108, // 85: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
 	108, // 86: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
@@ -8808,75 +8890,76 @@ var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	113, // 89: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
 	114, // 90: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
 	115, // 91: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
-	126, // 92: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
+	127, // 92: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
 	120, // 93: barnabas.v1.StartScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
 	120, // 94: barnabas.v1.DescribeScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
 	4,   // 95: barnabas.v1.NodeScrub.role:type_name -> barnabas.v1.NodeRole
 	121, // 96: barnabas.v1.NodeScrub.disks:type_name -> barnabas.v1.DiskScrub
-	126, // 97: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
-	8,   // 98: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	17,  // 99: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	20,  // 100: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	25,  // 101: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	31,  // 102: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	89,  // 103: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	14,  // 104: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	36,  // 105: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	41,  // 106: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	44,  // 107: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	49,  // 108: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	54,  // 109: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	56,  // 110: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	105, // 111: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
-	109, // 112: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
-	58,  // 113: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	61,  // 114: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	63,  // 115: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	65,  // 116: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	67,  // 117: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
-	74,  // 118: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	77,  // 119: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	80,  // 120: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	83,  // 121: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	94,  // 122: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	101, // 123: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	111, // 124: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
-	116, // 125: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
-	118, // 126: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
-	12,  // 127: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	18,  // 128: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	22,  // 129: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	26,  // 130: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	34,  // 131: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	91,  // 132: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	15,  // 133: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	38,  // 134: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	42,  // 135: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	45,  // 136: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	50,  // 137: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	55,  // 138: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	57,  // 139: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	106, // 140: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
-	110, // 141: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
-	59,  // 142: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	62,  // 143: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	64,  // 144: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	66,  // 145: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	68,  // 146: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
-	75,  // 147: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	79,  // 148: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	81,  // 149: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	84,  // 150: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	95,  // 151: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	103, // 152: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	112, // 153: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
-	117, // 154: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
-	119, // 155: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
-	127, // [127:156] is the sub-list for method output_type
-	98,  // [98:127] is the sub-list for method input_type
-	98,  // [98:98] is the sub-list for extension type_name
-	98,  // [98:98] is the sub-list for extension extendee
-	0,   // [0:98] is the sub-list for field type_name
+	127, // 97: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
+	122, // 98: barnabas.v1.DiskScrub.copies:type_name -> barnabas.v1.DiskCopies
+	8,   // 99: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	17,  // 100: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	20,  // 101: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	25,  // 102: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	31,  // 103: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	89,  // 104: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	14,  // 105: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	36,  // 106: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	41,  // 107: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	44,  // 108: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	49,  // 109: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	54,  // 110: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	56,  // 111: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	105, // 112: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
+	109, // 113: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
+	58,  // 114: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	61,  // 115: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	63,  // 116: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	65,  // 117: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	67,  // 118: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
+	74,  // 119: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	77,  // 120: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	80,  // 121: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	83,  // 122: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	94,  // 123: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	101, // 124: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	111, // 125: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
+	116, // 126: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
+	118, // 127: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
+	12,  // 128: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	18,  // 129: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	22,  // 130: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	26,  // 131: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	34,  // 132: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	91,  // 133: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	15,  // 134: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	38,  // 135: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	42,  // 136: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	45,  // 137: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	50,  // 138: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	55,  // 139: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	57,  // 140: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	106, // 141: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
+	110, // 142: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
+	59,  // 143: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	62,  // 144: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	64,  // 145: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	66,  // 146: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	68,  // 147: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
+	75,  // 148: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	79,  // 149: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	81,  // 150: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	84,  // 151: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	95,  // 152: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	103, // 153: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	112, // 154: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
+	117, // 155: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
+	119, // 156: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
+	128, // [128:157] is the sub-list for method output_type
+	99,  // [99:128] is the sub-list for method input_type
+	99,  // [99:99] is the sub-list for extension type_name
+	99,  // [99:99] is the sub-list for extension extendee
+	0,   // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -8917,13 +9000,14 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[96].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[98].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[102].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[113].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_admin_service_proto_rawDesc), len(file_barnabas_v1_admin_service_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   118,
+			NumMessages:   119,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -6,7 +6,7 @@
  * therefore fails at startup, with an error that names the key.
  */
 import { ConcurrencyLimit, toError, watchSecret } from '@barnabas/common';
-import type { Logger, Timer, Timers } from '@barnabas/common';
+import type { Logger, StoredCopy, Timer, Timers } from '@barnabas/common';
 import { ConfigError } from '@barnabas/common/config';
 import { TextFileError, readTextFile } from '@barnabas/common/text';
 import { CHECKPOINTS, isDatabaseOfLog, offlineLogStores } from '@barnabas/log';
@@ -41,6 +41,7 @@ export function storesWith(keysFile: string | null = null): StoreFactory {
 export interface RenewalParts {
   /** metadata.log.dir of a controller. */
   readonly metadataLog: string | undefined;
+  readonly copies: () => Promise<readonly StoredCopy[]>;
   readonly timers: Timers;
   readonly logger: Logger;
 }
@@ -146,6 +147,7 @@ export class NodeEncryption {
     const renewal = this.#renewal.then(async () => {
       this.#failure = undefined;
       await this.#renew(parts);
+      await this.#reportCopies(parts);
       // Otherwise the key has changed meanwhile, and the next run follows.
       if (run !== this.#renewals) return;
       this.#isRenewed = true;
@@ -177,6 +179,21 @@ export class NodeEncryption {
       // Checkpoint stores lock their directory, so only the broker opens them.
       for (const location of checkpoints) await this.stores.renew(location, pause, { isOpen: true });
     }
+  }
+
+  /** Damaged data cannot be rewritten safely, so it is named instead. */
+  async #reportCopies({ copies, logger }: RenewalParts): Promise<void> {
+    const left: string[] = [];
+    for (const { path, kind } of await copies()) {
+      if (kind === 'stray' || kind === 'set-aside') continue;
+      const isDatabase = kind === 'damaged' || kind === 'checkpoints' || kind === 'metadata-log';
+      if (!isDatabase || !(await this.stores.usesCurrentKey(path).catch(() => false))) left.push(path);
+    }
+    if (left.length === 0) return;
+    logger.warn('Some copies were not encrypted again, and may be in plaintext or use an older key', {
+      copies: left,
+      action: 'remove them with "barnabas copies remove", unless they were made with the current key',
+    });
   }
 
   /** Re-encrypts logs until none remain, including those that arrive from another disk meanwhile. */

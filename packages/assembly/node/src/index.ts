@@ -1,4 +1,5 @@
 /** Starts a node from a program. `barnabas start` and the entry points of the services build on this. */
+export { configuredKeysFile, listStoredCopies, removeStoredCopy } from './copies/stored-copies.js';
 export { EDGES, gatewayKeys } from './edges.js';
 export { parseFirstUser, toFirstUser, writeFirstUsers } from './initial-users.js';
 export type { NamedUser } from './initial-users.js';

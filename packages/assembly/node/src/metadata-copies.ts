@@ -18,8 +18,10 @@ const COPY_NAME = /^broker-(\d+)(\.forgotten-[\d-]+)?$/;
 /** A temporary file of this age is not being written by another broker of the machine. */
 const LEFTOVER_AGE_MS = 60_000;
 
+export const metadataCopiesIn = (dataDir: string): string => path.join(dataDir, DIRECTORY);
+
 export function openMetadataCopies(dataDir: string): ObjectStore {
-  const directory = path.join(dataDir, DIRECTORY);
+  const directory = metadataCopiesIn(dataDir);
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     for (const name of readdirSync(directory).filter((item) => item.startsWith('.'))) {

@@ -48,6 +48,8 @@ import { sampleDisks } from './disk-metrics.js';
 import { NodeDisks } from './disk-monitors.js';
 import { EDGES } from './edges.js';
 import { readFirstUsers } from './initial-users.js';
+import { CopyInventory } from './copies/copy-inventory.js';
+import type { CopyPlace } from './copies/find-copies.js';
 import { NodeEncryption } from './encryption.js';
 import type { DiskDirectory } from './disk-metrics.js';
 import type { NodeLogLevel } from './log-level.js';
@@ -55,7 +57,7 @@ import { KafkaPort } from './kafka-listener.js';
 import { defaultBudgetBytes } from './memory-limit.js';
 import { collectAfterPeaks } from './memory-return.js';
 import { sampleMemory } from './memory-metrics.js';
-import { keepingUnreadable, openMetadataCopies } from './metadata-copies.js';
+import { keepingUnreadable, metadataCopiesIn, openMetadataCopies } from './metadata-copies.js';
 import { readNodeConfig } from './node-config.js';
 import type { NodeConfig } from './node-config.js';
 import { calledBrokerListener, controllerListener, interBrokerListener, nodeCallOptions } from './node-connectors.js';
@@ -181,8 +183,9 @@ async function startRoles(
 
   const directories = directoriesOf(config, brokers === undefined);
   sampleDisks(ownMetrics, directories);
+  const copies = new CopyInventory({ ...shared, places: copyPlacesOf(directories, dataDir) });
   const disks = new NodeDisks({ ...shared, directories, dataDir, timeoutMs: config.node['barnabas.disk.timeout.ms'] });
-  const environment: ServerEnvironment = { ...shared, disks: disks.monitors };
+  const environment: ServerEnvironment = { ...shared, disks: disks.monitors, copiesIn: copies.of };
   const directoryPaths = directories.map((one) => one.directory);
   const released = releaseReservedSpace(directoryPaths);
   if (released.length > 0) {
@@ -228,6 +231,7 @@ async function startRoles(
   const collector = collectAfterPeaks(memory, systemTimers);
   const close = async () => {
     collector.cancel();
+    copies.close();
     stopAuditReports?.();
     await disks.close();
     await audit.close(0);
@@ -330,7 +334,9 @@ async function startRoles(
     await close();
     throw error;
   }
+  copies.start();
   encryption.startRenewal({
+    copies: () => copies.current(),
     metadataLog: config.controller?.['metadata.log.dir'],
     timers: environment.timers,
     logger,
@@ -431,6 +437,14 @@ function directoriesOf({ broker, controller }: NodeConfig, runsBroker: boolean):
   for (const directory of disks) directories.push({ role: 'broker', directory, isOneOfSeveral: disks.length > 1 });
   if (controller !== undefined) directories.push({ role: 'controller', directory: controller['metadata.log.dir'] });
   return directories;
+}
+
+function copyPlacesOf(directories: readonly DiskDirectory[], dataDir: string): readonly CopyPlace[] {
+  const places = directories.map(
+    ({ role, directory }): CopyPlace => ({ holds: role === 'broker' ? 'logs' : 'metadata-log', directory }),
+  );
+  const hasBroker = directories.some(({ role }) => role === 'broker');
+  return hasBroker ? [...places, { holds: 'metadata-copies', directory: metadataCopiesIn(dataDir) }] : places;
 }
 
 /**

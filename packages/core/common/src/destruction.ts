@@ -171,4 +171,5 @@ export class DestructionRule {
   }
 }
 
-const INSPECT = 'inspect the data, and remove it once you no longer need it; see docs/protocols/destruction.md';
+const INSPECT =
+  'inspect it with "barnabas copies", and remove it once you no longer need it; see docs/protocols/destruction.md';

@@ -21,6 +21,7 @@ export * from './purgatory.js';
 export * from './random.js';
 export * from './required-isr.js';
 export * from './secret-watch.js';
+export type * from './stored-copy.js';
 export * from './strings.js';
 export * from './time.js';
 export * from './time-slicer.js';

@@ -6,6 +6,7 @@ import { MemoryBudget, serverTimers } from '@barnabas/common';
 import type {
   Clock,
   DiskMonitor,
+  StoredCopy,
   Logger,
   Metrics,
   PortProbe,
@@ -37,6 +38,8 @@ export interface Environment {
   readonly memory?: MemoryBudget | undefined;
   /** The monitors of the process's directories. Without them, a hung disk is not noticed. */
   readonly disks?: readonly DiskMonitor[] | undefined;
+  /** The node's inventory of the copies that belong to one of its directories. */
+  readonly copiesIn?: ((directory: string) => readonly StoredCopy[]) | undefined;
 }
 
 /** The environment of a role or a listener, which always has a memory budget, a time slicer and a worker thread. */

@@ -4,6 +4,7 @@ export { MasterKeys } from './layers/1-encryption/master-keys.js';
 export * from './errors.js';
 export { useOwnCompactionThread } from './layers/4-leveldb/compaction-threads.js';
 export { FailureLatch } from './failure-latch.js';
+export { quarantinedFileCount } from './files/quarantine-files.js';
 export { makeDirectory } from './files/make-directory.js';
 export { levelStoreFactory } from './layers/4-leveldb/level-store-factory.js';
 export { findJournal, withJournal } from './layers/2-journal/find-journal.js';

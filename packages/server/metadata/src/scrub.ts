@@ -1,5 +1,5 @@
 /** The configuration keys and metrics that the scrubbers of brokers and controllers share. */
-import type { Counter, DiskMonitor, Gauge, Metrics } from '@barnabas/common';
+import type { Counter, DiskMonitor, Gauge, Metrics, StoredCopy } from '@barnabas/common';
 import { key, long } from '@barnabas/common/config';
 import type { v1 } from '@barnabas/protocol';
 
@@ -18,8 +18,25 @@ export const scrubKeys = {
 export const SCRUB_CHECK_INTERVAL_MS = 10 * 60 * 1000;
 export const MAX_SCRUB_PROBLEMS = 100;
 
-/** A scrub cannot cancel its read of a hung disk. It resumes with the disk, and nobody should wait for it until then. */
-export function reportedScrub(status: v1.DiskScrub, disks: readonly DiskMonitor[] = []): v1.DiskScrub {
+const MAX_LISTED_COPIES = 100;
+
+interface NodeDisks {
+  readonly disks?: readonly DiskMonitor[] | undefined;
+  readonly copiesIn?: ((directory: string) => readonly StoredCopy[]) | undefined;
+}
+
+/** Adds what the node knows about the directory to a scrubber's status. */
+export function reportedScrub(scrub: v1.DiskScrub, { disks = [], copiesIn }: NodeDisks): v1.DiskScrub {
+  const all = copiesIn?.(scrub.path) ?? [];
+  // The brokers report their logs themselves, in CleanupStatus.
+  const toReview = all.filter(({ needsReview, partition }) => needsReview && partition === undefined);
+  const copies = {
+    count: all.length,
+    sizeBytes: all.reduce((sum, { bytes }) => sum + bytes, 0),
+    pathsToReview: toReview.slice(0, MAX_LISTED_COPIES).map(({ path }) => path),
+  };
+  const status = all.length === 0 ? scrub : { ...scrub, copies };
+  // A scrub cannot cancel its read of a hung disk. It resumes with the disk, and nobody should wait for it until then.
   if (!disks.some(({ directory, isHung }) => isHung && directory === status.path)) return status;
   const problem = `The disk of ${status.path} is hung. Check the disk; scrubbing resumes when it responds.`;
   return { ...status, isRunning: false, problems: [problem, ...status.problems] };

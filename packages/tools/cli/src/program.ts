@@ -20,6 +20,7 @@ import { addFeaturesCommands } from './commands/features.js';
 import { addHealingCommands } from './commands/healing.js';
 import { addGroupsCommands } from './commands/groups.js';
 import { addLeaderElectionCommand } from './commands/leader-election.js';
+import { addCopiesCommands } from './commands/copies.js';
 import { addLogCommands } from './commands/log.js';
 import { addScrubCommands } from './commands/scrub.js';
 import { addLogDirsCommands } from './commands/log-dirs.js';
@@ -116,6 +117,7 @@ export function createProgram({ version, run, writeOut, writeError, json }: Prog
   addStorageCommands(program, run);
   addConfigsCommands(program, run);
   addLogCommands(program, run);
+  addCopiesCommands(program, run);
   addUsersCommands(program, run);
   addTenantsCommands(program, run);
   addDelegationTokensCommands(program, run);

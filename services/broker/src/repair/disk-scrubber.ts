@@ -78,7 +78,7 @@ export class DiskScrubber {
 
   status(): v1.DiskScrub {
     this.#checkStarted();
-    return reportedScrub(this.#status(), this.options.environment.disks);
+    return reportedScrub(this.#status(), this.options.environment);
   }
 
   #status(): v1.DiskScrub {

@@ -73,7 +73,7 @@ export class MetadataScrubber {
     }
     this.#isRequested ||= start;
     if (start && !this.#status.isRunning) void this.#run(this.#store);
-    return { disks: [reportedScrub({ ...this.#status }, this.options.environment.disks)] };
+    return { disks: [reportedScrub({ ...this.#status }, this.options.environment)] };
   }
 
   stop(): Promise<void> {

@@ -34,6 +34,7 @@ export const ALERT_BY_CHECK = {
   'healing-stuck': 'BarnabasHealingStuck',
   'stray-logs': 'BarnabasStrayLogs',
   'set-aside-logs': 'BarnabasDataSetAside',
+  'set-aside-files': 'BarnabasDataSetAside',
   'audit-log': 'BarnabasAuditLogFailing',
   'failed-disks': 'BarnabasReplicasOffline',
   'damaged-logs': 'BarnabasScrubProblems',
@@ -253,7 +254,13 @@ function damageFindings({ withFailedDisks = [], scrubs = [], nodes = [] }: Clust
   ];
 }
 
-function keptLogFindings({ kept = [] }: ClusterFacts): readonly Finding[] {
+const REVIEW_COPIES =
+  'on that node, inspect them with "barnabas copies list", then remove them; see docs/runbooks.md#barnabasdatasetaside';
+
+function keptLogFindings({ kept = [], scrubs = [] }: ClusterFacts): readonly Finding[] {
+  const files = scrubs.flatMap(({ role, nodeId, disks }) =>
+    disks.flatMap(({ copies }) => copies?.pathsToReview ?? []).map((path) => `${path} on ${role} ${nodeId}`),
+  );
   const idsOf = (brokers: typeof kept): string[] => brokers.map(({ brokerId }) => String(brokerId));
   return [
     ...about(idsOf(kept.filter(({ strayLogs }) => strayLogs > 0)), 'broker', {
@@ -266,7 +273,13 @@ function keptLogFindings({ kept = [] }: ClusterFacts): readonly Finding[] {
       check: 'set-aside-logs',
       severity: 'warning',
       text: 'with truncated or damaged logs that were set aside, and may be the last copy of their records',
-      advice: 'inspect them, and then delete them; see docs/runbooks.md#barnabasdatasetaside',
+      advice: REVIEW_COPIES,
+    }),
+    ...about(files, 'file', {
+      check: 'set-aside-files',
+      severity: 'warning',
+      text: 'with journal records or metadata that recovery has set aside',
+      advice: REVIEW_COPIES,
     }),
   ];
 }

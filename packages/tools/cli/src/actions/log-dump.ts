@@ -82,6 +82,24 @@ export const dump: Action<DumpFlags> = async (context, [directory = ''], flags) 
   );
 };
 
+/** Prints batches of unknown partitions, with their records. */
+export async function printBatches(
+  context: CommandContext,
+  file: string,
+  batches: readonly DumpedBatch[],
+): Promise<void> {
+  const printer = context.json ? new JsonPrinter(context) : new TextPrinter(context);
+  const totals = new Totals();
+  printer.begin(file);
+  for (const batch of batches) {
+    totals.add(batch);
+    printer.entry(batch);
+    printRecords(printer, totals, batch, reader(''));
+    if (context.output.full) await context.output.drained();
+  }
+  printer.end(totals);
+}
+
 /** Totals for the whole dump. */
 class Totals {
   batches = 0;

@@ -54,6 +54,9 @@ barnabas_controller_reassigning_partitions gauge Partitions that are being reass
 barnabas_controller_timed_out_brokers_total counter Brokers fenced after sending no heartbeat for broker.session.timeout.ms (TimedOutBrokerHeartbeatCount).
 barnabas_controller_unclean_leader_elections_total counter Elections of a partition leader that may lack committed records (UncleanLeaderElectionsPerSec).
 barnabas_controller_under_replicated_internal_topics gauge Internal topics that lack replicas although brokers are available; reported by the active controller.
+barnabas_copies{kind} gauge Copies of data outside the live logs, as "barnabas copies list" shows them.
+barnabas_copies_bytes{kind} gauge The disk space of the copies outside the live logs.
+barnabas_copies_to_review gauge Copies that may be the last one of their data, and wait for an operator.
 barnabas_data_set_aside_total{kind} counter Times that data was kept instead of destroyed because it may be the last copy.
 barnabas_disk_free_bytes{role,directory} gauge Bytes available to the node on the disk of a log directory (UsableBytes).
 barnabas_disk_hung{role,directory} gauge 1 while the disk of a directory has not responded for barnabas.disk.timeout.ms.

@@ -72,6 +72,13 @@ export class EncryptedStores extends StoreLayer {
     return this.locations.open.get(location)?.isRenewed === true;
   }
 
+  /** Whether a closed store needs no renewal. Leaves it unchanged. */
+  async usesCurrentKey(location: string): Promise<boolean> {
+    const store = await this.openReadOnly(location);
+    await store.close();
+    return store instanceof EncryptedStore && store.isRenewed;
+  }
+
   /**
    * Encrypts a store's plaintext values and wraps its data key with the current master key. The store may be in use
    * meanwhile. `pause` runs between steps of 1 MiB. If it rejects, the renewal stops and a later one resumes the work.

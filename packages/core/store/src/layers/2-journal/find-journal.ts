@@ -111,10 +111,15 @@ async function inspect(files: JournalFiles, content: JournalContent, ledger: Led
   const isOutdated = content.hasOtherStamp && filesIn(ledger).size === 0;
   const losses = findLosses(content, ledger);
   const setAside: string[] = [];
-  for (const { name, hasUnusableBytes, correctedBits, stores } of content.files) {
+  for (const { name, hasUnusableBytes, intactBytes, correctedBits, stores } of content.files) {
     const isIgnored = isOutdated && [...stores].some((store) => content.puts.has(store));
-    if (!isIgnored && !hasUnusableBytes && correctedBits === 0 && !losses.damage.has(name)) continue;
-    const copy = await files.setAside(name, await files.read(name));
+    const isDamaged = isIgnored || correctedBits > 0 || losses.damage.has(name);
+    if (!isDamaged && !hasUnusableBytes) continue;
+    const bytes = await files.read(name);
+    // The records before an unfinished write are replayed, and a copy of them would outlive their topics.
+    const copy = await (isDamaged
+      ? files.setAside(name, bytes)
+      : files.setAside(`${name}.tail`, bytes.subarray(intactBytes)));
     if (copy !== undefined) setAside.push(copy);
   }
   const correctedBits = content.files.reduce((sum, file) => sum + file.correctedBits, 0);

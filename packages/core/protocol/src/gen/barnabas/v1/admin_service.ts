@@ -1403,6 +1403,18 @@ export interface DiskScrub {
   repairedBytes: number;
   /** Logs that are still damaged or could not be read, with the reason. At most 100. */
   problems: string[];
+  /** The data that the node keeps for this directory outside its live logs. Absent if there is none. */
+  copies?: DiskCopies | undefined;
+}
+
+/** A summary of what `barnabas copies list` shows on a node. */
+export interface DiskCopies {
+  /** The number of copies. */
+  count: number;
+  /** Their total size. */
+  sizeBytes: number;
+  /** The copies of journal files and metadata that wait for an operator. At most 100. */
+  pathsToReview: string[];
 }
 
 function createBaseCreateTopicsRequest(): CreateTopicsRequest {
@@ -9473,6 +9485,7 @@ function createBaseDiskScrub(): DiskScrub {
     totalBytes: 0,
     repairedBytes: 0,
     problems: [],
+    copies: undefined,
   };
 }
 
@@ -9498,6 +9511,9 @@ export const DiskScrub = {
     }
     for (const v of message.problems) {
       writer.uint32(58).string(v!);
+    }
+    if (message.copies !== undefined) {
+      DiskCopies.encode(message.copies, writer.uint32(66).fork()).ldelim();
     }
     return writer;
   },
@@ -9558,6 +9574,13 @@ export const DiskScrub = {
 
           message.problems.push(reader.string());
           continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.copies = DiskCopies.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -9579,6 +9602,76 @@ export const DiskScrub = {
     message.totalBytes = object.totalBytes ?? 0;
     message.repairedBytes = object.repairedBytes ?? 0;
     message.problems = object.problems?.map((e) => e) || [];
+    message.copies = (object.copies !== undefined && object.copies !== null)
+      ? DiskCopies.fromPartial(object.copies)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDiskCopies(): DiskCopies {
+  return { count: 0, sizeBytes: 0, pathsToReview: [] };
+}
+
+export const DiskCopies = {
+  encode(message: DiskCopies, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.count !== 0) {
+      writer.uint32(8).int32(message.count);
+    }
+    if (message.sizeBytes !== 0) {
+      writer.uint32(16).int64(message.sizeBytes);
+    }
+    for (const v of message.pathsToReview) {
+      writer.uint32(26).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiskCopies {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiskCopies();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.count = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.sizeBytes = longToNumber(reader.int64() as Long);
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.pathsToReview.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DiskCopies>): DiskCopies {
+    return DiskCopies.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiskCopies>): DiskCopies {
+    const message = createBaseDiskCopies();
+    message.count = object.count ?? 0;
+    message.sizeBytes = object.sizeBytes ?? 0;
+    message.pathsToReview = object.pathsToReview?.map((e) => e) || [];
     return message;
   },
 };
