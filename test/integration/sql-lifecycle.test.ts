@@ -1,4 +1,4 @@
-/** A persistent query keeps its position and its state together while it is paused, and on a standby cluster. */
+/** A persistent query keeps its position and its state together while it is paused, on a standby, and as topics grow. */
 import type { BarnabasClient } from '@barnabas/client';
 import { endOf, link, problemsOf } from '../support/mirrors';
 import { Nodes, until } from '../support/nodes';
@@ -85,4 +85,30 @@ test('a standby does not run a query whose results it mirrors, and continues it 
   await east.admin().alterMirrors('to-west', 'promote');
   await click(east);
   await expectExactCount(east);
+});
+
+describe('after partitions were added', () => {
+  const grow = (name: string) => west.admin().createPartitions([{ name, totalCount: 2 }]);
+
+  test('SELECT and EMIT CHANGES read them', async () => {
+    await sql(west, 'CREATE STREAM views (n BIGINT) WITH (partitions=1)');
+    await sql(west, 'INSERT INTO views VALUES (1)');
+    const changes = west.sql('SELECT n FROM views EMIT CHANGES LIMIT 2', { fromBeginning: true });
+    expect((await changes.next()).value).toEqual({ n: 1 });
+    await grow('views');
+    await west.producer().send({ topic: 'views', partition: 1, value: '{"n":2}' });
+    expect(await sql(west, 'SELECT sum(n) AS total FROM views')).toEqual([{ total: 3 }]);
+    expect((await changes.next()).value).toEqual({ n: 2 });
+    await changes.return();
+  });
+
+  test('a query that keeps the rows of a table fails with the reason and a remedy', async () => {
+    await west.admin().createTopics([{ name: 'users', partitions: 1 }]);
+    await sql(west, 'CREATE TABLE users (id VARCHAR PRIMARY KEY, city VARCHAR)');
+    await sql(west, "INSERT INTO users VALUES ('ann', 'Oslo')");
+    await sql(west, 'CREATE TABLE cities AS SELECT city, count(*) AS c FROM users GROUP BY city');
+    await until(async () => (await sql(west, 'SELECT c FROM cities')).length === 1);
+    await grow('users');
+    await until(async () => /changed from 1 to 2.*rows to a new topic/.test(await queryOf(west)));
+  });
 });

@@ -3,8 +3,9 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
+import { silentLogger } from '@barnabas/common';
 import { Streams, StreamsBuilder } from '@barnabas/streams';
-import type { StreamsOptions } from '@barnabas/streams';
+import type { KStream, StreamsOptions } from '@barnabas/streams';
 import { startTestNode } from '../support/test-node';
 import type { RunningNode } from '../support/test-node';
 import { until } from '../support/until';
@@ -178,5 +179,112 @@ test('a task with a store that lacks an input fails if the partition counts of i
   await client.admin().createPartitions([{ name: 'shop-b', totalCount: 3 }]);
   await client.admin().deleteTopics(['web']);
   await until(() => failures.length > 0);
-  expect(failures[0]).toContain('partition counts differ: shop-a (2), shop-b (3)');
+  expect(failures[0]).toContain('shop-b has changed from 2 to 3');
+});
+
+describe('added partitions', () => {
+  const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
+  const grow = (name = 'web') => client.admin().createPartitions([{ name, totalCount: 3 }]);
+  const results = (count: number) => KEYS.map((key) => `${key}=${count}`);
+
+  /** A new client knows the current partition count. */
+  async function sendKeys(value = 'x', topic = 'web'): Promise<void> {
+    const writer = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
+    const producer = writer.producer();
+    await Promise.all(KEYS.map((key) => producer.send({ topic, key, value })));
+    await writer.close();
+  }
+
+  const count =
+    (prepare = (stream: KStream<string, string>) => stream): Build =>
+    (builder) =>
+      prepare(builder.stream('web'))
+        .groupByKey()
+        .count({ name: 'counts' })
+        .toStream()
+        .mapValues((total, key) => `${key}=${total}`)
+        .to('out');
+
+  test('an aggregate behind a repartition topic stays exact, also after a restart', async () => {
+    const build = count((stream) => stream.repartition());
+    const first = await start('a', build);
+    await sendKeys();
+    await grow();
+    await sendKeys();
+    await expectOutput(...results(2));
+    await first.close();
+    await start('a', build);
+    await sendKeys();
+    await expectOutput(...results(3));
+    expect(output).toHaveLength(3 * KEYS.length);
+  });
+
+  test.each(GUARANTEES)(
+    'an aggregate on the topic itself stops before a wrong result, and continues as its error advises: %s',
+    async (processingGuarantee) => {
+      const first = await start('a', count(), { processingGuarantee });
+      await sendKeys();
+      await until(
+        async () =>
+          (await client.admin().listGroupOffsets(applicationId)).reduce((sum, { offset }) => sum + offset, 0) ===
+          KEYS.length,
+      );
+      await grow();
+      await sendKeys();
+      await until(() => failures.length > 0);
+      const advice = /web has changed from 2 to 3.*repartition\(\{ partitions: 2 \}\)/;
+      expect(failures[0]).toMatch(advice);
+      await first.close();
+      await expect(start('a', count())).rejects.toThrow(advice);
+      failures.length = 0;
+      await start(
+        'a',
+        count((stream) => stream.repartition({ partitions: 2 })),
+        { processingGuarantee },
+      );
+      await expectOutput(...results(2));
+      expect(output.toSorted()).toEqual([...results(1), ...results(2)].toSorted());
+    },
+  );
+
+  test('an application that starts at the latest records keeps that position, and reads an added partition fully', async () => {
+    const copy: Build = (builder) => builder.stream('web').to('out');
+    await send('web', 0, 'before');
+    const first = await start('a', copy, { autoOffsetReset: 'latest' });
+    await until(() => first.state === 'RUNNING');
+    await first.close();
+    await grow();
+    await send('web', 0, 'stopped');
+    await send('web', 2, 'added');
+    await start('a', copy, { autoOffsetReset: 'latest' });
+    await expectOutput('stopped', 'added');
+    expect(output).toHaveLength(2);
+  });
+
+  test('a global table has the latest value of each key, also after a restart', async () => {
+    const build: Build = (builder) => void builder.globalTable('web', {}, { name: 'table' });
+    const valuesIn = (streams: Streams) => KEYS.map((key) => streams.keyValueStore('table')[0]?.get(key)).join('');
+    await sendKeys('1');
+    const first = await start('a', build);
+    await grow();
+    await sendKeys('2');
+    await until(() => valuesIn(first) === '22222222');
+    await first.close();
+    expect(valuesIn(await start('a', build))).toBe('22222222');
+  });
+});
+
+test('an application does not restore a store from a changelog that retention has cut', async () => {
+  const first = await start('a', concatenate);
+  await send('shop-a', 0, 'a');
+  await expectOutput('a');
+  await first.close();
+  const topic = `${applicationId}-all-changelog`;
+  const ops = [{ key: 'cleanup.policy', value: 'delete' }];
+  await client.admin().incrementalAlterConfigs([{ resource: { type: 'topic', name: topic }, ops }]);
+  await client.admin().deleteRecords([{ topic, partition: 0, beforeOffset: 1 }]);
+  const logger = { ...silentLogger, warn: () => undefined };
+  await start('b', concatenate, { client: { bootstrap: node.bootstrap ?? '', environment: { logger } } });
+  await until(() => failures.length > 0);
+  expect(failures[0]).toContain(`Cannot restore the state in changelog ${topic}`);
 });

@@ -239,7 +239,7 @@ export const brokerConfig = defineConfig(
     }),
     'offsets.retention.minutes': key(integer({ min: 1 }), {
       default: 10_080,
-      doc: 'How long to retain empty groups, and committed offsets of topics that no group member subscribes to.',
+      doc: 'How long to retain empty groups, and committed offsets of topics that no group member subscribes to. The offsets of Streams applications, persistent queries and sink connectors do not expire.',
     }),
     'offsets.retention.check.interval.ms': key(long({ min: 1 }), {
       default: 600_000,

@@ -23,6 +23,7 @@ export * from './json-text.js';
 export * from './offset-reset.js';
 export * from './lineage.js';
 export * from './restore-link-name.js';
+export * from './retained-offsets.js';
 export * from './consumer-protocol.js';
 export * from './record-json.js';
 export * from './request-producer-ids.js';

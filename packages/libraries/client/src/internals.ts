@@ -61,5 +61,6 @@ export type { CountedRange } from './consumer/record-counts.js';
 export { readAuditEvents } from './admin/audit-events.js';
 export type { AuditFilter, AuditPage, AuditQuery } from './admin/audit-events.js';
 export { resolveLineage } from './consumer/lineages.js';
-export { preventExpiry } from './admin/state-topics.js';
+export { preventExpiry, watchStateTopics } from './admin/state-topics.js';
+export type { StateTopic } from './admin/state-topics.js';
 export { isProducerReplaced } from './transactions/replaced-producer.js';

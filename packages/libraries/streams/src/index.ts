@@ -21,7 +21,7 @@ export type { ValueTransformerWithKey } from './processors/table-view.js';
 export { GlobalKTable } from './dsl/global-table.js';
 export { Suppressed } from './dsl/options.js';
 export type * from './dsl/options.js';
-export { StreamsError } from './errors.js';
+export { PartitionCountError, StreamsError } from './errors.js';
 export type { StreamsErrorKind } from './errors.js';
 export { StreamRecord, Windowed } from './record.js';
 export type { Header, RecordMetadata, ValueAndTimestamp, Window } from './record.js';

@@ -22,9 +22,12 @@ import {
 
 const kinds = internal.ConfigRecordResourceType;
 
-function imageWith(configs: readonly (readonly ['topic' | 'broker', string, string, string])[]): MetadataImage {
+function imageWith(
+  configs: readonly (readonly ['topic' | 'broker', string, string, string])[],
+  name = 'clicks',
+): MetadataImage {
   const delta = new MetadataDelta(emptyImage);
-  delta.replay({ record: { $case: 'topic', topic: { name: 'clicks', topicId: 'A' } } });
+  delta.replay({ record: { $case: 'topic', topic: { name, topicId: 'A' } } });
   for (const [type, resourceName, key, value] of configs) {
     const resourceType = type === 'topic' ? kinds.TOPIC : kinds.BROKER;
     delta.replay({ record: { $case: 'config', config: { resourceType, resourceName, key, value } } });
@@ -152,4 +155,16 @@ test('normalizes topic configuration values before storing them', () => {
   expect(checkedConfigValue('topic', 'cleanup.policy', '')).toBe('');
   expect(describeConfigKey('topic', 'cleanup.policy').type).toBe('LIST');
   expect(() => describeConfigKey('broker', 'retention.ms')).toThrow(/nearest known key is log.retention.ms/);
+});
+
+test.each(['_sql', '_schemas'])('%s has no retention limits, whatever is set on it or on the brokers', (topic) => {
+  const image = imageWith(
+    [
+      ['topic', topic, 'retention.ms', '1000'],
+      ['broker', '', 'log.retention.bytes', '1000'],
+    ],
+    topic,
+  );
+  expect(effectiveTopicConfig(image, topic)).toMatchObject({ 'retention.ms': -1, 'retention.bytes': -1 });
+  expect(effectiveTopicConfig(image, 'clicks')).toMatchObject({ 'retention.bytes': 1000 });
 });

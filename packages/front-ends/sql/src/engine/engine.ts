@@ -306,16 +306,24 @@ export class SqlEngine {
     });
   }
 
-  /** Hides the streams and tables whose topics the caller may not see, and those that usurp a name. */
+  /**
+   * Hides the streams and tables whose topics the caller may not see, and those that usurp a name. The others get the
+   * current partition counts of their topics, which may have changed since they were defined.
+   */
   async #visible({ client, principal }: Caller): Promise<readonly Definition[]> {
     const all = await this.#state.read((state) => state.all);
     if (all.length === 0) return all;
-    const topics = new Set((await client.admin().listTopics({ internal: true })).map(({ name }) => name));
+    const topics = await client.admin().listTopics({ internal: true });
+    const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length]));
     const isLegitimate = (definition: Definition): boolean =>
       definition.into !== undefined ||
       definition.principal === principal ||
       mayUseName(definition, definition.relation.name, definition.relation.topic, this.#parts.ownership);
-    return all.filter((definition) => topics.has(definition.relation.topic) && isLegitimate(definition));
+    return all.flatMap((definition) => {
+      const partitions = counts.get(definition.relation.topic);
+      if (partitions === undefined || !isLegitimate(definition)) return [];
+      return [{ ...definition, relation: { ...definition.relation, partitions } }];
+    });
   }
 
   async *#show(

@@ -2,7 +2,7 @@
  * SELECT reads the current contents of topics and ends, or continues with new records if it has EMIT CHANGES. The query
  * runs in memory in this process for a single caller, and produces rows at the rate that the caller reads them.
  */
-import { deferred } from '@barnabas/common';
+import { deferred, every } from '@barnabas/common';
 import type { Connection } from '../catalog/connection.js';
 import { SqlError } from '../errors.js';
 import type { Row } from '../expressions/scope.js';
@@ -16,6 +16,7 @@ import { partitionsOf, take, createYielder } from '../running/feed-records.js';
 import { Keys, MemoryQuery } from '../running/memory-query.js';
 import type { Change } from '../running/memory-query.js';
 import { PartitionRecords, inOrder } from '../running/partition-records.js';
+import type { TopicSelection } from '../running/partition-records.js';
 import { QueryMemory } from './query-memory.js';
 import type { Answer } from './statement-result.js';
 import { message } from './statement-result.js';
@@ -36,6 +37,9 @@ export interface RunParts {
 interface QueryParts extends RunParts {
   readonly shared: QueryMemory;
 }
+
+/** The interval at which EMIT CHANGES looks for partitions that were added to its topics. */
+const PARTITION_CHECK_MS = 5_000;
 
 export function runSelect(select: Query, parts: RunParts): AsyncGenerator<Answer, void> {
   const shared = new QueryMemory(parts.caller.memory);
@@ -124,10 +128,29 @@ async function* changes(query: MemoryQuery, select: Query, parts: QueryParts): A
       return new PartitionRecords(readOptions, { topic, partition, from, stopsAtEnd: false }, () => updated.resolve());
     }),
   );
+  const { client } = parts.caller;
+  const counts = planned.sources.map(({ partitions }) => partitions);
+  const added: TopicSelection[] = [];
+  const findAdded = async (): Promise<void> => {
+    const described = await client.admin().describeTopics(planned.sources.map(({ topic }) => topic));
+    for (const [index, { name: topic, partitions }] of described.entries()) {
+      for (let partition = counts[index] ?? 0; partition < partitions.length; counts[index] = ++partition)
+        added.push({ topic, partition, from: 'earliest', stopsAtEnd: false });
+    }
+    if (added.length > 0) updated.resolve();
+  };
+  // A failed check is repeated in the next interval.
+  const timer = every(
+    client.router.environment.timers,
+    PARTITION_CHECK_MS,
+    () => void findAdded().catch(() => undefined),
+  );
   try {
     for (;;) {
       await updated.promise;
       updated = deferred<void>();
+      for (const selection of added.splice(0))
+        followed.push(new PartitionRecords(readOptions, selection, () => updated.resolve()));
       for (const records of followed) {
         for (let { head } = records; head !== undefined; { head } = records) {
           records.take();
@@ -142,6 +165,7 @@ async function* changes(query: MemoryQuery, select: Query, parts: QueryParts): A
       }
     }
   } finally {
+    timer.cancel();
     for (const records of followed) records.close();
   }
 }

@@ -2,8 +2,8 @@
  * Runs the queries stored in `_sql`. Each is a streams application whose tasks are shared among all nodes that run
  * queries. A failed query is restarted with increasing backoff.
  *
- * A paused query stays in its group. Otherwise its offsets would expire while its state and output remain, and it would
- * process its input twice.
+ * A paused query stays in its group, so that it resumes without a rebalance, and so that offsets which an earlier
+ * release committed do not expire.
  */
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
@@ -11,7 +11,7 @@ import type { BarnabasClient } from '@barnabas/client';
 import { messageOf, sleep } from '@barnabas/common';
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
-import { Streams, StreamsBuilder } from '@barnabas/streams';
+import { PartitionCountError, Streams, StreamsBuilder } from '@barnabas/streams';
 import type { StreamsOptions } from '@barnabas/streams';
 import { parseStatements } from '../language/parser.js';
 import { textOfQuery } from '../engine/definitions.js';
@@ -169,6 +169,14 @@ export class QueryRunner {
   }
 }
 
+/** Only a table is read without repartitioning, and the remedy of Streams does not apply to it. */
+function problemOf(error: unknown): string {
+  const cause = error instanceof BarnabasError ? error.cause : error;
+  if (!(cause instanceof PartitionCountError)) return messageOf(error);
+  const { topic, before, now } = cause;
+  return `the partition count of topic ${topic} has changed from ${before} to ${now}, so the rows of its table have moved away from the query's state; write the table's current rows to a new topic, define the table on that topic, and drop and create the query again`;
+}
+
 class RunningQuery {
   #streams: Streams | undefined;
   #timer: Timer | undefined;
@@ -296,7 +304,7 @@ class RunningQuery {
   #onFailed(error: unknown): void {
     if (this.#isClosed) return;
     this.#hasFailed = true;
-    this.#problem = messageOf(error);
+    this.#problem = problemOf(error);
     this.parts.logger.warn('Restarting a failed query', {
       query: this.definition.relation.name,
       error: this.#problem,

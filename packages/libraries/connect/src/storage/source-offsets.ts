@@ -8,7 +8,8 @@ import { sortKeys } from '@barnabas/common';
 import { parseJson, stringifyJson } from '@barnabas/protocol';
 import type { SourcePosition } from '../api.js';
 import { isStructOrMap } from '../data/schema.js';
-import { readToEnd } from './topics.js';
+import { KeyPartitions } from './key-partitions.js';
+import { countPartitions, readToEnd } from './topics.js';
 
 export interface SourceOffset {
   readonly partition: SourcePosition;
@@ -20,36 +21,37 @@ export function partitionId(partition: SourcePosition): string {
   return stringifyJson(sortKeys(partition, isStructOrMap));
 }
 
-/** Builds an offset record. A null `offset` deletes the offset. */
-export function offsetRecord(
-  topic: string,
-  connector: string,
-  partition: SourcePosition,
-  offset: SourcePosition | null,
-): ProducerRecord {
-  return {
-    topic,
-    key: `[${JSON.stringify(connector)},${partitionId(partition)}]`,
-    value: offset === null ? null : stringifyJson(offset),
-  };
+/** The stored offsets of one connector. */
+export interface SourceOffsets {
+  /** The committed offsets when the topic was read, keyed by partitionId. */
+  readonly committed: Map<string, SourceOffset>;
+  /** Builds an offset record. A null `offset` deletes the offset. */
+  recordOf(partition: SourcePosition, offset: SourcePosition | null): ProducerRecord;
 }
 
-/** Reads all committed offsets of a connector, keyed by partitionId. */
 export async function readSourceOffsets(
   client: BarnabasClient,
   topic: string,
   connector: string,
-): Promise<Map<string, SourceOffset>> {
-  const found = new Map<string, SourceOffset>();
+): Promise<SourceOffsets> {
+  const committed = new Map<string, SourceOffset>();
   const prefix = `[${JSON.stringify(connector)},`;
-  await readToEnd(client, topic, ({ key, value }) => {
-    const text = key?.toString('utf8') ?? '';
-    if (!text.startsWith(prefix)) return;
+  const count = await countPartitions(client, topic);
+  const keys = new KeyPartitions(count);
+  await readToEnd(client, topic, count, (record) => {
+    const text = record.key?.toString('utf8') ?? '';
+    if (!text.startsWith(prefix) || !keys.accept(text, record)) return;
     const id = text.slice(prefix.length, -1);
-    const offset = value === null ? null : parseJson(value.toString('utf8'));
+    const offset = record.value === null ? null : parseJson(record.value.toString('utf8'));
     const partition = parseJson(id);
-    if (isStructOrMap(offset) && isStructOrMap(partition)) found.set(id, { partition, offset });
-    else found.delete(id);
+    if (isStructOrMap(offset) && isStructOrMap(partition)) committed.set(id, { partition, offset });
+    else committed.delete(id);
   });
-  return found;
+  return {
+    committed,
+    recordOf: (partition, offset) => {
+      const key = `${prefix}${partitionId(partition)}]`;
+      return { topic, partition: keys.partitionOf(key), key, value: offset === null ? null : stringifyJson(offset) };
+    },
+  };
 }

@@ -2,6 +2,7 @@
 import { silentLogger } from '@barnabas/common';
 import { Harness, onMethod, times } from '@barnabas/client/testing';
 import type { v1 } from '@barnabas/protocol';
+import { readSourceOffsets } from './source-offsets.js';
 import { TopicTable } from './topic-table.js';
 
 let harness: Harness;
@@ -11,13 +12,14 @@ beforeEach(() => {
 });
 afterEach(() => harness.close());
 
-const open = () =>
+const open = (more = {}) =>
   harness.run(
     TopicTable.open({
       client: harness.client,
       topic: { name: 'configs', partitions: 1, replicationFactor: 1 },
       transactionalId: 'connect',
       logger: silentLogger,
+      ...more,
     }),
   );
 
@@ -86,10 +88,57 @@ describe('an existing Connect storage topic that expires records', () => {
     await harness.run(table.close());
   });
 
+  test('is rejected unaltered if it has several partitions, because it may be misnamed', async () => {
+    harness.cluster.addPartitions('configs', 2);
+    await expect(open({ isOrdered: true })).rejects.toThrow('required to have a single partition');
+    const [described] = await harness.run(harness.client.admin().describeConfigs([{ type: 'topic', name: 'configs' }]));
+    expect(described?.entries.find(({ key }) => key === 'retention.ms')?.value).toBe('1000');
+  });
+
+  test('is reported if it has already lost records', async () => {
+    await harness.run(harness.client.producer().send({ topic: 'configs', key: 'one', value: '1' }));
+    await harness.run(harness.client.admin().deleteRecords([{ topic: 'configs', partition: 0, beforeOffset: 1 }]));
+    const error = jest.fn();
+    const table = await open({ logger: { ...silentLogger, error } });
+    expect(error.mock.calls[0]?.[0]).toContain('Retention has deleted records of storage topic configs');
+    await harness.run(table.close());
+  });
+
   test('is rejected if it cannot be altered', async () => {
     harness.cluster.intercept(
       onMethod('IncrementalAlterConfigs', { kind: 'error', error: 'TOPIC_AUTHORIZATION_FAILED' }),
     );
     await expect(open()).rejects.toThrow('Set its cleanup.policy to compact');
+  });
+});
+
+describe('after partitions were added to a Connect storage topic', () => {
+  const KEYS = ['a', 'b', 'c', 'd', 'e', 'f'];
+  const all = (value: number) => Object.fromEntries(KEYS.map((key) => [key, value]));
+
+  test('old and new workers see each other’s changes', async () => {
+    const old = await open();
+    await harness.run(old.put({ a: 1, b: 1, c: 1 }));
+    harness.cluster.addPartitions('configs', 4);
+    const added = await open();
+    await harness.run(added.put(all(2)));
+    await harness.pass(1_000);
+    await harness.run(old.refresh());
+    expect(KEYS.map((key) => old.get(key))).toEqual(KEYS.map(() => 2));
+    await harness.run(Promise.all([old.close(), added.close()]));
+  });
+
+  test('each source offset stays in its partition', async () => {
+    await harness.run(harness.client.admin().createTopics([{ name: 'offsets', partitions: 2 }]));
+    const write = async (line: number) => {
+      const stored = await harness.run(readSourceOffsets(harness.client, 'offsets', 'source'));
+      const producer = harness.client.producer();
+      const sent = KEYS.map((file) => producer.send(stored.recordOf({ file }, { line })));
+      return (await harness.run(Promise.all(sent))).map(({ partition }) => partition);
+    };
+    const before = await write(1);
+    harness.cluster.addPartitions('offsets', 5);
+    await harness.pass(1_000);
+    expect(await write(2)).toEqual(before);
   });
 });

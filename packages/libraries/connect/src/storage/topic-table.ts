@@ -9,16 +9,16 @@
  *      worker returns to step 1.
  * A successful commit is therefore always based on the latest state.
  */
-import type { BarnabasClient, Producer, ProducerRecord } from '@barnabas/client';
+import type { BarnabasClient, ConsumerRecord, Producer, ProducerRecord } from '@barnabas/client';
 import type { TopicFollower } from '@barnabas/client/follower';
 import { isProducerReplaced } from '@barnabas/client/internals';
 import { sleep } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { toBarnabasError, parseJson, stringifyJson } from '@barnabas/protocol';
 import type { StorageTopic } from '../config/worker-keys.js';
-import { badRequest } from '../errors.js';
+import { KeyPartitions } from './key-partitions.js';
 import type { Changes, Table } from './table.js';
-import { catchUp, countPartitions, followerOf, prepareStorageTopic, TRANSACTION_MS } from './topics.js';
+import { catchUp, followerOf, prepareStorageTopic, TRANSACTION_MS } from './topics.js';
 
 const MAX_ATTEMPTS = 20;
 const BACKOFF_MS = 50;
@@ -37,6 +37,8 @@ export interface TopicTableOptions {
 export class TopicTable implements Table {
   readonly #options: TopicTableOptions;
   readonly #values = new Map<string, unknown>();
+  readonly #keys: KeyPartitions;
+  readonly #stopWatching: () => void;
   readonly #writer: Producer;
   readonly #follower: TopicFollower;
   #listener: () => void = () => undefined;
@@ -44,28 +46,28 @@ export class TopicTable implements Table {
   #updates: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  private constructor(options: TopicTableOptions) {
+  private constructor(options: TopicTableOptions, partitions: number) {
     this.#options = options;
+    this.#keys = new KeyPartitions(partitions);
     this.#writer = options.client.producer({ lingerMs: 0 });
     this.#follower = followerOf(options.client, {
       topic: options.topic.name,
-      apply: ({ key, value }) => this.#applyRecord(key?.toString('utf8') ?? '', value),
+      apply: (record) => this.#applyRecord(record),
       onError: (error) => this.#onReadFailed(error),
+    });
+    // A worker that starts after partitions were added writes its new keys to those too.
+    const { router } = options.client;
+    this.#stopWatching = router.onChange(() => {
+      if (options.isOrdered !== true)
+        this.#follower.follow(router.view.topic(options.topic.name)?.partitions.length ?? 0);
     });
   }
 
   /** Creates the topic if it does not exist. Resolves once it has been read to the end. */
   static async open(options: TopicTableOptions): Promise<TopicTable> {
-    const { client, topic } = options;
-    await prepareStorageTopic(client.admin(), topic, options.logger);
-    const partitions = await countPartitions(client, topic.name);
-    // The leader is the worker that is assigned the connector topic's only partition.
-    if (options.isOrdered === true && partitions !== 1) {
-      throw badRequest(
-        `Topic ${topic.name} is required to have a single partition in order to guarantee consistency, but has ${partitions}`,
-      );
-    }
-    const table = new TopicTable(options);
+    const { client, topic, logger, isOrdered } = options;
+    const partitions = await prepareStorageTopic(client, topic, logger, isOrdered);
+    const table = new TopicTable(options, partitions);
     table.#follower.follow(partitions);
     await table.refresh();
     return table;
@@ -101,6 +103,7 @@ export class TopicTable implements Table {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#stopWatching();
     this.#follower.stop();
     await Promise.all([this.#writer.close(1_000), this.#locked?.close(1_000)]);
   }
@@ -139,6 +142,7 @@ export class TopicTable implements Table {
   #toRecords(changes: Changes): readonly ProducerRecord[] {
     return Object.entries(changes).map(([key, value]) => ({
       topic: this.#options.topic.name,
+      partition: this.#keys.partitionOf(key),
       key,
       value: value === null ? null : stringifyJson(value),
     }));
@@ -154,7 +158,9 @@ export class TopicTable implements Table {
     return RETRY_DELAY_MS;
   }
 
-  #applyRecord(key: string, value: Buffer | null): void {
+  #applyRecord(record: ConsumerRecord): void {
+    const [key, value] = [record.key?.toString('utf8') ?? '', record.value];
+    if (!this.#keys.accept(key, record)) return;
     if (value === null) this.#values.delete(key);
     else {
       try {

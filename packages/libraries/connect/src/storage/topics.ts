@@ -2,9 +2,10 @@
 import type { Admin, BarnabasClient, ConsumerRecord, NewTopic } from '@barnabas/client';
 import { TopicFollower } from '@barnabas/client/follower';
 import type { TopicFollowerParts } from '@barnabas/client/follower';
-import { preventExpiry } from '@barnabas/client/internals';
-import type { Logger } from '@barnabas/common';
+import { preventExpiry, watchStateTopics } from '@barnabas/client/internals';
+import type { Logger, Timer } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
+import { badRequest } from '../errors.js';
 
 /**
  * The transaction timeout. After this time, the cluster aborts a dead producer's transaction unless another producer
@@ -29,10 +30,52 @@ export async function createIfMissing(admin: Admin, topic: NewTopic): Promise<bo
   }
 }
 
-/** Creates a compacted topic for the runtime's state, or makes sure that an existing one keeps its records. */
-export async function prepareStorageTopic(admin: Admin, topic: NewTopic, logger: Logger): Promise<void> {
-  if (await createIfMissing(admin, { ...topic, configs: { 'cleanup.policy': 'compact' } })) return;
-  await preventExpiry(admin, topic.name, { warn: (message, action) => logger.warn(message, { action }) });
+/**
+ * Creates a compacted topic for the runtime's state, or makes sure that an existing one keeps its records. Returns its
+ * partition count. With `isOrdered`, a topic with several partitions is rejected unaltered, since it may be misnamed.
+ */
+export async function prepareStorageTopic(
+  client: BarnabasClient,
+  topic: NewTopic,
+  logger: Logger,
+  isOrdered = false,
+): Promise<number> {
+  const isNew = await createIfMissing(client.admin(), { ...topic, configs: { 'cleanup.policy': 'compact' } });
+  const partitions = await countPartitions(client, topic.name);
+  if (isOrdered && partitions !== 1) {
+    throw badRequest(
+      `Topic ${topic.name} is required to have a single partition in order to guarantee consistency, but has ${partitions}. ` +
+        'Set config.storage.topic to another topic. If this one holds your connectors, first copy its partition 0 there.',
+    );
+  }
+  if (isNew) return partitions;
+  let isSuspect = false;
+  const warn = (message: string, action: string): void => {
+    isSuspect = true;
+    logger.warn(message, { action });
+  };
+  await preventExpiry(client.admin(), topic.name, { warn });
+  if (isSuspect) await reportDeletedRecords(client.admin(), topic.name, partitions, logger);
+  return partitions;
+}
+
+/** Compaction does not advance the start of a log, so a start above 0 shows that records were lost. */
+async function reportDeletedRecords(admin: Admin, topic: string, partitions: number, logger: Logger): Promise<void> {
+  const all = Array.from({ length: partitions }, (_, partition) => ({ topic, partition, spec: 'earliest' as const }));
+  if ((await admin.listOffsets(all)).every(({ offset }) => offset === 0)) return;
+  logger.error(
+    `Retention has deleted records of storage topic ${topic}, so connectors or their offsets may be missing`,
+    {
+      action: 'create missing connectors again, check the offsets of sources, and set its cleanup.policy to compact',
+    },
+  );
+}
+
+/** Keeps storage topics from expiring records if they are altered later. */
+export function watchStorageTopics(client: BarnabasClient, names: readonly string[], logger: Logger): Timer {
+  const topics = names.map((name) => ({ name }));
+  const warn = (message: string, action: string): void => logger.warn(message, { action });
+  return watchStateTopics(client.admin(), client.router.environment.timers, topics, warn);
 }
 
 export async function countPartitions(client: BarnabasClient, topic: string): Promise<number> {
@@ -66,11 +109,12 @@ function stalledError(topic: string): BarnabasError {
 export async function readToEnd(
   client: BarnabasClient,
   topic: string,
+  partitions: number,
   apply: (record: ConsumerRecord) => void,
 ): Promise<void> {
   const follower = followerOf(client, { topic, apply });
   try {
-    follower.follow(await countPartitions(client, topic));
+    follower.follow(partitions);
     await catchUp(follower);
   } finally {
     follower.stop();

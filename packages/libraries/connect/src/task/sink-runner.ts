@@ -6,7 +6,8 @@
  */
 import type { BarnabasClient, Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
 import { formatPartition, messageOf, sleep, toError } from '@barnabas/common';
-import type { GivenPartition, SinkRecord, SinkTask, TopicPartitionOffset } from '../api.js';
+import { RETAINED_OFFSET } from '@barnabas/protocol';
+import type { ConnectorConfig, GivenPartition, SinkRecord, SinkTask, TopicPartitionOffset } from '../api.js';
 import { SINK_KEYS } from '../config/connector-keys.js';
 import { ConfigReader } from '../config/keys.js';
 import { makeConverters } from '../converters/index.js';
@@ -25,8 +26,9 @@ import type { TaskRun } from './task-spec.js';
 const POLL_MS = 500;
 const FIRST_RETRY_MS = 100;
 
-/** The consumer group of a sink's tasks, named as in Kafka Connect. */
-export const sinkGroup = (connector: string): string => `connect-${connector}`;
+/** The consumer group of a sink's tasks, named as in Kafka Connect. `config` has its references resolved. */
+export const sinkGroup = (connector: string, config: ConnectorConfig): string =>
+  config['consumer.override.group.id'] ?? `connect-${connector}`;
 
 export class SinkRun {
   readonly #run: TaskRun;
@@ -67,7 +69,7 @@ export class SinkRun {
       autoOffsetReset: 'earliest',
       isolationLevel: 'read_committed',
       ...consumerOptions(spec.workerConfig, config),
-      groupId: config['consumer.override.group.id'] ?? sinkGroup(spec.connector),
+      groupId: sinkGroup(spec.connector, config),
       enableAutoCommit: false,
     });
   }
@@ -256,7 +258,12 @@ export class SinkRun {
     const startedMs = this.#run.clock.monotonic();
     try {
       await this.#consumer.commit(
-        offsets.map(({ topic, partition, offset }) => ({ topic, partition, offset: Number(offset) })),
+        offsets.map(({ topic, partition, offset }) => ({
+          topic,
+          partition,
+          offset: Number(offset),
+          metadata: RETAINED_OFFSET,
+        })),
       );
     } catch (error) {
       count('commitFailures');

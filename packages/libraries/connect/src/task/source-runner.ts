@@ -1,6 +1,6 @@
 /** Runs a source task: polls it, transforms and converts its records, and writes them with their offsets. */
 import type { BarnabasClient, Producer, ProducerRecord } from '@barnabas/client';
-import { messageOf, sleep } from '@barnabas/common';
+import { messageOf, present, sleep } from '@barnabas/common';
 import type { Backoff } from '@barnabas/common';
 import type { SourceRecord, SourceTask } from '../api.js';
 import { SOURCE_KEYS } from '../config/connector-keys.js';
@@ -11,7 +11,7 @@ import { makeConverters } from '../converters/index.js';
 import type { Converters } from '../converters/index.js';
 import { isRetriable } from '../errors.js';
 import { partitionId, readSourceOffsets } from '../storage/source-offsets.js';
-import type { SourceOffset } from '../storage/source-offsets.js';
+import type { SourceOffsets } from '../storage/source-offsets.js';
 import { createIfMissing, isError } from '../storage/topics.js';
 import { makeTransforms } from '../transforms/index.js';
 import type { Transform } from '../transforms/index.js';
@@ -50,7 +50,8 @@ export class SourceRun {
   readonly #topics = new Set<string>();
   readonly #backoff: Backoff;
   readonly #sizes: RecordSizes;
-  #offsets = new Map<string, SourceOffset>();
+  /** Read before the task starts. */
+  #stored: SourceOffsets | undefined;
 
   constructor(
     run: TaskRun,
@@ -77,8 +78,7 @@ export class SourceRun {
     this.#sizes = new RecordSizes(client, producerOptions(spec.workerConfig, config).compressionType ?? 'none');
     this.#writer = new SourceWriter({
       producer: this.#producer,
-      connector: spec.connector,
-      offsetTopic: settings.offsetTopic,
+      offsetRecord: (partition, offset) => this.#offsets.recordOf(partition, offset),
       isTransactional,
       intervalMs: isTransactional ? transactionalIntervalMs : settings.offsetFlushIntervalMs,
       count: run.count,
@@ -87,15 +87,19 @@ export class SourceRun {
     });
   }
 
+  get #offsets(): SourceOffsets {
+    return present(this.#stored, 'the stored offsets');
+  }
+
   async run(): Promise<void> {
     const { signal, spec, listener, retrying } = this.#run;
     if (this.#settings.isExactlyOnce) await this.#producer.initTransactions();
-    this.#offsets = await readSourceOffsets(this.client, this.#settings.offsetTopic, spec.connector);
+    this.#stored = await readSourceOffsets(this.client, this.#settings.offsetTopic, spec.connector);
     await this.task.start(this.#run.taskConfig, {
       // A write failure also stops the task and interrupts a blocked poll.
       signal: AbortSignal.any([signal, this.#writer.failed]),
       offsets: (partitions) =>
-        Promise.resolve(partitions.map((partition) => this.#offsets.get(partitionId(partition))?.offset)),
+        Promise.resolve(partitions.map((partition) => this.#offsets.committed.get(partitionId(partition))?.offset)),
       requestTaskReconfiguration: () => listener.onReconfigure(),
       log: (message, level = 'info') => listener.onLog(level, message),
       retrying: (message) => retrying.set('connector', message),
@@ -142,7 +146,7 @@ export class SourceRun {
 
   async #notifyCommitted(): Promise<void> {
     for (const record of this.#writer.takeCommitted()) {
-      this.#offsets.set(partitionId(record.sourcePartition), {
+      this.#offsets.committed.set(partitionId(record.sourcePartition), {
         partition: record.sourcePartition,
         offset: record.sourceOffset,
       });

@@ -15,15 +15,15 @@ import { toError } from '@barnabas/common';
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { SourceRecord } from '../api.js';
 import type { Count } from './task-counters.js';
-import { offsetRecord, partitionId } from '../storage/source-offsets.js';
+import { partitionId } from '../storage/source-offsets.js';
+import type { SourceOffsets } from '../storage/source-offsets.js';
 
 /** Maximum records queued while the previous transaction completes. */
 const MAX_QUEUED = 5_000;
 
 export interface SourceWriterOptions {
   readonly producer: Producer;
-  readonly connector: string;
-  readonly offsetTopic: string;
+  readonly offsetRecord: SourceOffsets['recordOf'];
   readonly isTransactional: boolean;
   /** The commit interval in milliseconds. With 0, a transaction commits as soon as its batches are sent. */
   readonly intervalMs: number;
@@ -171,13 +171,13 @@ export class SourceWriter {
   }
 
   async #commitOffsets(): Promise<void> {
-    const { connector, offsetTopic, isTransactional } = this.#options;
+    const { offsetRecord, isTransactional } = this.#options;
     if (!isTransactional) {
       await this.#producer.flush();
       this.check();
     }
     for (const { sourcePartition, sourceOffset } of this.#offsets.values()) {
-      this.#send(offsetRecord(offsetTopic, connector, sourcePartition, sourceOffset));
+      this.#send(offsetRecord(sourcePartition, sourceOffset));
     }
     if (isTransactional) {
       await this.#producer.commitTransaction();

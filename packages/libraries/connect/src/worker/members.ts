@@ -36,6 +36,10 @@ const LEAVE_MS = 1_000;
 const REBALANCE_MS = 60_000;
 const RETRY_DELAY_MS = 5_000;
 
+/** Someone may add partitions to the connector topic while workers run. */
+const hasFirst = (partitions: readonly GroupTopicPartition[]): boolean =>
+  partitions.some(({ partition }) => partition === 0);
+
 export class GroupMembers implements Members {
   readonly worker: string;
   #isLeader = false;
@@ -79,9 +83,11 @@ export class GroupMembers implements Members {
       },
       {
         onJoined: () => undefined,
-        onAssigned: () => this.#lead(true),
+        onAssigned: (partitions: readonly GroupTopicPartition[]) => {
+          if (hasFirst(partitions)) this.#lead(true);
+        },
         onRevoked: (partitions: readonly GroupTopicPartition[]) => {
-          this.#lead(false);
+          if (hasFirst(partitions)) this.#lead(false);
           membership.released(partitions);
         },
         onLost: () => this.#lead(false),

@@ -1,8 +1,10 @@
 /** Connector offsets in the REST API's format: source offsets for sources, and consumer group offsets for sinks. */
 import type { OffsetToCommit } from '@barnabas/client';
+import { RETAINED_OFFSET } from '@barnabas/protocol';
 import type { SourcePosition } from '../api.js';
+import { resolveSecrets } from '../config/secrets.js';
 import { badRequest } from '../errors.js';
-import { offsetRecord, readSourceOffsets } from '../storage/source-offsets.js';
+import { readSourceOffsets } from '../storage/source-offsets.js';
 import { isError } from '../storage/topics.js';
 import { sinkGroup } from '../task/sink-runner.js';
 import type { Worker } from './worker.js';
@@ -20,14 +22,11 @@ export interface OffsetChange {
 
 type Type = 'source' | 'sink' | 'unknown';
 
-export async function offsetsOf(
-  { client, settings }: Worker,
-  name: string,
-  type: Type,
-): Promise<readonly OffsetInfo[]> {
-  if (type !== 'sink') return [...(await readSourceOffsets(client, settings.offsetTopic, name)).values()];
+export async function offsetsOf(worker: Worker, name: string, type: Type): Promise<readonly OffsetInfo[]> {
+  const { client, settings } = worker;
+  if (type !== 'sink') return [...(await readSourceOffsets(client, settings.offsetTopic, name)).committed.values()];
   try {
-    return (await client.admin().listGroupOffsets(sinkGroup(name)))
+    return (await client.admin().listGroupOffsets(await groupOf(worker, name)))
       .filter(({ offset }) => offset >= 0)
       .map(({ topic, partition, offset }) => ({
         partition: { kafka_topic: topic, kafka_partition: partition },
@@ -58,29 +57,33 @@ async function writeOffsets(
   name: string,
   changes: readonly OffsetChange[],
 ): Promise<void> {
+  const stored = await readSourceOffsets(client, settings.offsetTopic, name);
   const producer = client.producer({ lingerMs: 0 });
   try {
-    await Promise.all(
-      changes.map(({ partition, offset }) =>
-        producer.send(offsetRecord(settings.offsetTopic, name, partition, offset)),
-      ),
-    );
+    await Promise.all(changes.map(({ partition, offset }) => producer.send(stored.recordOf(partition, offset))));
   } finally {
     await producer.close(5_000);
   }
 }
 
-async function alterGroup({ client }: Worker, name: string, changes: readonly OffsetChange[]): Promise<void> {
+/** Resolves only the reference in the group's key, so that an unreadable password does not hide the offsets. */
+async function groupOf({ connectors, settings }: Worker, name: string): Promise<string> {
+  const entries = Object.entries(connectors.connector(name)?.properties ?? {});
+  const own = Object.fromEntries(entries.filter(([key]) => key.endsWith('.group.id')));
+  return sinkGroup(name, await resolveSecrets(own, settings.providers));
+}
+
+async function alterGroup(worker: Worker, name: string, changes: readonly OffsetChange[]): Promise<void> {
   const topicPartitions = changes.map(toTopicPartition);
   const set = topicPartitions.flatMap(({ topic, partition, offset }): OffsetToCommit[] =>
-    offset === undefined ? [] : [{ topic, partition, offset }],
+    offset === undefined ? [] : [{ topic, partition, offset, metadata: RETAINED_OFFSET }],
   );
   const forgotten = topicPartitions.filter(({ offset }) => offset === undefined);
-  const admin = client.admin();
-  if (set.length > 0) await admin.alterGroupOffsets(sinkGroup(name), set);
+  const [admin, group] = [worker.client.admin(), await groupOf(worker, name)];
+  if (set.length > 0) await admin.alterGroupOffsets(group, set);
   if (forgotten.length > 0) {
     await admin.deleteGroupOffsets(
-      sinkGroup(name),
+      group,
       forgotten.map(({ topic, partition }) => ({ topic, partition })),
     );
   }

@@ -22,7 +22,7 @@ import type { ClientSettings, WorkerSettings } from '../config/worker-keys.js';
 import { MemoryTable } from '../storage/table.js';
 import type { Changes, Table } from '../storage/table.js';
 import { TopicTable } from '../storage/topic-table.js';
-import { prepareStorageTopic } from '../storage/topics.js';
+import { prepareStorageTopic, watchStorageTopics } from '../storage/topics.js';
 import type { RunningTask, TaskListener, TaskSpec } from '../task/task-spec.js';
 import { startTask } from '../task/task-runner.js';
 import { startInThread } from '../task/thread.js';
@@ -76,6 +76,7 @@ export class Worker {
   readonly #logger: Logger;
   readonly #members: Members;
   readonly #leader: Leader;
+  readonly #topicWatch: Timer;
   readonly #tasks = new Map<string, TaskSupervisor>();
   /** Pending final status writes of stopped tasks, which other workers wait for. */
   readonly #lastWords = new Set<Promise<void>>();
@@ -129,6 +130,9 @@ export class Worker {
       logger: this.#logger,
       isStandby: () => this.#isStandby,
     });
+    const { config, offset, status } = this.settings.topics;
+    const stored = (options.isDistributed ? [config, offset, status] : [offset]).map(({ name }) => name);
+    this.#topicWatch = watchStorageTopics(this.client, stored, this.#logger);
     this.connectors.table.onChange(() => this.#onChange());
     this.status.table.onChange(() => this.#reconcile());
     this.client.router.view.onChange(() => this.#checkStandby());
@@ -158,7 +162,7 @@ export class Worker {
     };
     const client = new BarnabasClient({ ...given, clientId: `connect-${options.address}` });
     try {
-      await prepareStorageTopic(client.admin(), settings.topics.offset, logger ?? silentLogger);
+      await prepareStorageTopic(client, settings.topics.offset, logger ?? silentLogger);
       const open = (use: 'config' | 'status'): Promise<Table> =>
         options.isDistributed
           ? TopicTable.open({
@@ -201,6 +205,7 @@ export class Worker {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#topicWatch.cancel();
     this.#secretWatch.cancel();
     const closing = new AbortController();
     const ending = (async () => {

@@ -1,6 +1,14 @@
-/** Keeps global tables up to date. Every instance reads their topics in full, without a consumer group. */
-import type { BarnabasClient, Consumer } from '@barnabas/client';
-import { every, toError } from '@barnabas/common';
+/**
+ * Keeps global tables up to date. Every instance reads their topics in full, without a consumer group, and includes
+ * partitions that are added later.
+ *
+ * After partitions were added, a key can have its old value in one partition and its new value in another, and
+ * partitions are read in any order. If the initial load finds a key outside its default partition, it therefore reads
+ * the topic once more, and applies only the records that are in their default partitions.
+ */
+import { partitionForKey } from '@barnabas/client';
+import type { BarnabasClient, Consumer, TopicPartition } from '@barnabas/client';
+import { deferred, every, toError } from '@barnabas/common';
 import type { Timer, Timers } from '@barnabas/common';
 import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';
@@ -30,9 +38,15 @@ interface Parts {
 /** Entries are committed after this many records, and on reaching the end of a topic. */
 const RECORDS_PER_COMMIT = 10_000;
 const POLL_MS = 20;
+const PARTITION_CHECK_MS = 5_000;
 
 class GlobalTable {
   #pendingRead: Promise<void> = Promise.resolve();
+  #partitions = 0;
+  #hasMovedKeys = false;
+  /** For each partition, the offset up to which the first pass has applied the records. */
+  #applied: readonly number[] = [];
+  #onBatch: (() => void) | undefined;
 
   constructor(
     readonly task: StreamTask,
@@ -45,24 +59,44 @@ class GlobalTable {
   /** Resolves once the table has reached the topic's initial end offsets. Reading continues afterwards. */
   async begin(topic: string, partitions: number): Promise<void> {
     const all = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
+    this.#partitions = partitions;
     await this.consumer.assign(all.map((partition) => ({ ...partition, position: 'earliest' })));
-    const ends = await this.consumer.endOffsets(all);
-    const isCurrent = () =>
-      all.every((partition, index) => positionOf(this.consumer, partition) >= (ends[index]?.offset ?? 0));
-    let checkTimer: Timer | undefined;
-    const current = new Promise<void>((resolve, reject) => {
-      const resolveIfCurrent = () => {
-        if (isCurrent()) resolve();
-      };
-      this.#pendingRead = this.#read(resolveIfCurrent).catch((error: unknown) => {
-        reject(toError(error));
-        this.onEnd(error);
-      });
-      // The last offsets may be transaction markers, which produce no batch.
-      checkTimer = every(this.timers, POLL_MS, resolveIfCurrent);
-      resolveIfCurrent();
+    const failed = deferred<never>();
+    failed.promise.catch(() => undefined);
+    this.#pendingRead = this.#read().catch((error: unknown) => {
+      failed.reject(toError(error));
+      this.onEnd(error);
     });
-    await current.finally(() => checkTimer?.cancel());
+    await this.#reach(await this.consumer.endOffsets(all), failed.promise);
+    if (!this.#hasMovedKeys) return;
+    const ends = all.map((partition) => ({ ...partition, offset: positionOf(this.consumer, partition) }));
+    this.#applied = ends.map(({ offset }) => offset);
+    await this.consumer.seekToBeginning(all);
+    await this.#reach(ends, failed.promise);
+  }
+
+  /** Also reads the partitions that were added, if the topic now has more. */
+  async follow(topic: string, partitions: number): Promise<void> {
+    if (partitions <= this.#partitions) return;
+    const all = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
+    // Records that arrive during the call are applied twice, which leaves a table unchanged.
+    const positions = all.map((partition) => positionOf(this.consumer, partition));
+    await this.consumer.assign(
+      all.map((partition, index) => ({ ...partition, position: { offset: positions[index] ?? 0 } })),
+    );
+    this.#partitions = partitions;
+  }
+
+  async #reach(ends: readonly (TopicPartition & { readonly offset: number })[], failed: Promise<never>): Promise<void> {
+    const reached = deferred<void>();
+    this.#onBatch = () => {
+      if (ends.every((end) => positionOf(this.consumer, end) >= end.offset)) reached.resolve();
+    };
+    // The last offsets may be transaction markers, which produce no batch.
+    const timer = every(this.timers, POLL_MS, this.#onBatch);
+    this.#onBatch();
+    await Promise.race([reached.promise, failed]).finally(() => timer.cancel());
+    this.#onBatch = undefined;
   }
 
   async close(): Promise<void> {
@@ -72,10 +106,13 @@ class GlobalTable {
     for (const state of this.states.values()) await state.close();
   }
 
-  async #read(afterBatch: () => void): Promise<void> {
+  async #read(): Promise<void> {
     let since = 0;
     for await (const batch of this.consumer.batches()) {
       for (const { offset, key, value, timestamp, headers } of batch.records) {
+        const hasMoved = key !== null && partitionForKey(key, this.#partitions) !== batch.partition;
+        this.#hasMovedKeys ||= hasMoved;
+        if (hasMoved && offset < (this.#applied[batch.partition] ?? 0)) continue;
         this.task.process({ topic: batch.topic, partition: batch.partition, offset, key, value, timestamp, headers });
         since += 1;
       }
@@ -83,7 +120,7 @@ class GlobalTable {
         await this.#commit();
         since = 0;
       }
-      afterBatch();
+      this.#onBatch?.();
     }
   }
 
@@ -98,6 +135,8 @@ class GlobalTable {
 
 export class GlobalStores {
   readonly #tables: GlobalTable[] = [];
+  #timer: Timer | undefined;
+  #isClosed = false;
 
   constructor(
     private readonly topology: Topology,
@@ -114,6 +153,20 @@ export class GlobalStores {
       }
     }
     await Promise.all(topics.map(([table, topic, partitions]) => table.begin(topic, partitions)));
+    if (topics.length > 0) this.#followLater(topics);
+  }
+
+  #followLater(topics: readonly (readonly [GlobalTable, string, ...unknown[]])[]): void {
+    if (this.#isClosed) return;
+    const { client } = this.parts;
+    const follow = async ([table, topic]: (typeof topics)[number]): Promise<void> => {
+      const [described] = await client.admin().describeTopics([topic]);
+      await table.follow(topic, described?.partitions.length ?? 0);
+    };
+    this.#timer = client.router.environment.timers.after(PARTITION_CHECK_MS, () => {
+      // A failed check is repeated in the next interval.
+      void Promise.allSettled(topics.map(follow)).then(() => this.#followLater(topics));
+    });
   }
 
   store(name: string): StateStore | undefined {
@@ -121,6 +174,8 @@ export class GlobalStores {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
     await Promise.all(this.#tables.map((table) => table.close()));
   }
 

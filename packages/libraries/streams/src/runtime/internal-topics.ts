@@ -3,8 +3,9 @@
  */
 import type { Admin, NewTopic, TopicPartition } from '@barnabas/client';
 import { preventExpiry } from '@barnabas/client/internals';
+import type { StateTopic } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
-import { StreamsError } from '../errors.js';
+import { PartitionCountError, StreamsError } from '../errors.js';
 import type { Topology } from '../topology/graph.js';
 import type { SubTopology } from '../topology/nodes.js';
 import type { Notices } from './operator-warnings.js';
@@ -22,10 +23,16 @@ export async function describeChangelog(admin: Admin, { topic, partition }: Topi
     admin.listOffsets([{ topic, partition, spec: 'latest' }]),
     admin.describeLineages([{ topic, partition }]),
     // If the application is not authorized to describe the configuration, assume the default.
-    admin.describeConfigs([resource], { keys: [DELETE_RETENTION] }).catch(() => []),
+    admin.describeConfigs([resource], { keys: [DELETE_RETENTION, 'cleanup.policy'] }).catch(() => []),
   ]);
-  const deleteRetentionMs = Number(configs[0]?.entries.find(({ key }) => key === DELETE_RETENTION)?.value ?? DAY_MS);
-  return { topicId: lineage?.topicId ?? '', lineage, endOffset: end?.offset ?? 0, deleteRetentionMs };
+  const valueOf = (name: string) => configs[0]?.entries.find(({ key }) => key === name)?.value;
+  return {
+    topicId: lineage?.topicId ?? '',
+    lineage,
+    endOffset: end?.offset ?? 0,
+    deleteRetentionMs: Number(valueOf(DELETE_RETENTION) ?? DAY_MS),
+    isCompacted: valueOf('cleanup.policy')?.includes('compact') ?? true,
+  };
 }
 
 /** Translates between topic names in the topology and in the cluster. */
@@ -62,6 +69,12 @@ export class TopicNames {
 /** The partition count of each topic, by its name in the topology. */
 export type PartitionCounts = ReadonlyMap<string, number>;
 
+export interface PreparedTopics {
+  readonly counts: PartitionCounts;
+  /** The internal topics, with the settings that they need. */
+  readonly internal: readonly StateTopic[];
+}
+
 export async function prepareTopics(
   topology: Topology,
   options: {
@@ -73,7 +86,7 @@ export async function prepareTopics(
     /** The counts with which the application is running. Those topics may have been deleted since. */
     readonly known?: PartitionCounts;
   },
-): Promise<PartitionCounts> {
+): Promise<PreparedTopics> {
   const { applicationId, replicationFactor, topicConfigs, admin, notices, known } = options;
   const names = new TopicNames(applicationId, topology);
   if (topology.hasPatterns && known === undefined) await discover(topology, names, admin);
@@ -91,7 +104,17 @@ export async function prepareTopics(
     }
   }
 
-  countInternal(topology, subTopologies, counts);
+  const hasOwnTopics = topology.internalTopics.length > 0 || subTopologies.some(({ stores }) => stores.length > 0);
+  const existing = hasOwnTopics ? await currentCounts(names, admin) : new Map<string, number>();
+  const stateCountOf = ({ isGlobal, stores }: SubTopology): number | undefined =>
+    (isGlobal ? [] : stores)
+      .map(({ name, logged }) => (logged ? existing.get(changelogName(applicationId, name)) : undefined))
+      .find((count) => count !== undefined);
+  for (const sub of subTopologies) checkUnchanged(sub, counts, () => stateCountOf(sub));
+  countInternal(topology, subTopologies, counts, (topic) => {
+    const reader = subTopologies.find((sub) => sourceTopics(sub).includes(topic));
+    return (reader && stateCountOf(reader)) ?? existing.get(topic);
+  });
   checkCopartitioned(topology, subTopologies, counts);
 
   const replicas = replicationFactor === undefined ? {} : { replicationFactor };
@@ -118,8 +141,31 @@ export async function prepareTopics(
             },
           })),
   );
-  await createMissing(admin, [...repartition, ...changelogs], notices);
-  return counts;
+  const topics = [...repartition, ...changelogs];
+  await createMissing(admin, topics, notices);
+  return { counts, internal: topics.map(needsOf) };
+}
+
+/** An operator may have added retention to a compacted changelog, to expire old keys. */
+const needsOf = ({ name, configs }: NewTopic): StateTopic => ({ name, configs, allowsExpiryIfCompacted: true });
+
+/** Throws if one of the sub-topology's inputs in `counts` has another count than its state was built for. */
+export function checkUnchanged(
+  sub: SubTopology,
+  counts: PartitionCounts,
+  builtFor: (topic: string) => number | undefined,
+): void {
+  for (const topic of sourceTopics(sub)) {
+    const [before, now] = [builtFor(topic), counts.get(topic)];
+    if (before !== undefined && now !== undefined && before !== now) throw new PartitionCountError(topic, before, now);
+  }
+}
+
+export function resizedInternalTopic(topic: string, count: number, required: number): StreamsError {
+  return new StreamsError(
+    'TOPOLOGY',
+    `Internal topic ${topic} has a partition count of ${count}, but the topology requires ${required}. Reset the application, or use a different application id.`,
+  );
 }
 
 /** The partition counts of all topics that exist now. */
@@ -175,24 +221,40 @@ async function describeAll(admin: Admin, topics: readonly string[]) {
 }
 
 /**
- * A repartition topic takes the partition count of the topics that it is joined with, or else of its upstream topics.
+ * A repartition topic takes the partition count of the topics that it is joined with. Otherwise it keeps the count with
+ * which the application ran before, so that partitions can be added upstream. A new one follows its upstream topics.
  */
-function countInternal(topology: Topology, subTopologies: readonly SubTopology[], counts: Map<string, number>): void {
+function countInternal(
+  topology: Topology,
+  subTopologies: readonly SubTopology[],
+  counts: Map<string, number>,
+  earlierCountOf: (topic: string) => number | undefined,
+): void {
   const { internalTopics, copartitionedTopics } = topology;
   for (const { name, partitions } of internalTopics) if (partitions !== undefined) counts.set(name, partitions);
   /** Topics with a fixed partition count, set by the cluster, the application, or a join with such a topic. */
   const given = new Set(counts.keys());
-  for (let previousSize = -1; previousSize < given.size; ) {
-    previousSize = given.size;
-    for (const group of copartitionedTopics) {
-      const count = counts.get(group.find((topic) => given.has(topic)) ?? '');
-      if (count === undefined) continue;
-      for (const topic of group) {
-        if (given.has(topic)) continue;
-        given.add(topic);
-        counts.set(topic, count);
+  const spreadToJoined = (): void => {
+    for (let previousSize = -1; previousSize < given.size; ) {
+      previousSize = given.size;
+      for (const group of copartitionedTopics) {
+        const count = counts.get(group.find((topic) => given.has(topic)) ?? '');
+        if (count === undefined) continue;
+        for (const topic of group) {
+          if (given.has(topic)) continue;
+          given.add(topic);
+          counts.set(topic, count);
+        }
       }
     }
+  };
+  spreadToJoined();
+  for (const { name } of internalTopics) {
+    const count = given.has(name) ? undefined : earlierCountOf(name);
+    if (count === undefined) continue;
+    given.add(name);
+    counts.set(name, count);
+    spreadToJoined();
   }
   const unresolvedTopics = internalTopics.map(({ name }) => name).filter((name) => !given.has(name));
   // Sub-topologies depend on each other. Each round resolves at least one more topic.
@@ -237,19 +299,13 @@ async function createMissing(admin: Admin, topics: readonly NewTopic[], notices:
       // Another instance may have created the topic first.
       if (!(error instanceof BarnabasError) || error.errorName !== 'TOPIC_ALREADY_EXISTS') throw error;
       const [existing] = await admin.describeTopics([topic.name]);
-      if (existing?.partitions.length === topic.partitions) {
-        // An operator may have added retention to a compacted changelog, to expire old keys.
-        const options = {
-          allowsExpiryIfCompacted: true,
-          warn: (text: string, action: string) => notices.warn(text, action),
-        };
-        if (topic.configs?.['cleanup.policy'] === 'compact') await preventExpiry(admin, topic.name, options);
-        continue;
-      }
-      throw new StreamsError(
-        'TOPOLOGY',
-        `Internal topic ${topic.name} has a partition count of ${existing?.partitions.length ?? 0}, but the topology requires ${topic.partitions ?? 1}. Reset the application, or use a different application id.`,
-      );
+      const count = existing?.partitions.length ?? 0;
+      if (count !== topic.partitions) throw resizedInternalTopic(topic.name, count, topic.partitions ?? 1);
+      const warn = (text: string, action: string) => notices.warn(text, action);
+      await preventExpiry(admin, topic.name, { ...needsOf(topic), warn }).catch((failure: unknown) => {
+        // Only these changelogs must keep records for ever. The periodic check reports the other topics.
+        if (topic.configs?.['cleanup.policy'] === 'compact') throw failure;
+      });
     }
   }
 }

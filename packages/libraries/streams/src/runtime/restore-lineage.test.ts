@@ -13,7 +13,10 @@ test('a store is kept only if the changelog has the committed records that it wa
     const store = await new MemoryStoreFactory().open('store');
     await (await DiskState.open(store)).write([], { topicId, version, nextOffset, completeAt: 0 });
     const { position } = await DiskState.open(store);
-    return isContinuedBy({ topicId: 'west', lineage, endOffset: 40, deleteRetentionMs: 0 }, position);
+    return isContinuedBy(
+      { topicId: 'west', lineage, endOffset: 40, deleteRetentionMs: 0, isCompacted: true },
+      position,
+    );
   };
   expect([await isKept('west', 0, 10), await isKept('west', 3, 15), await isKept('east', 0, 25)]).not.toContain(false);
   expect([await isKept('west', 0, 15), await isKept('east', 0, 28), await isKept('other', 0, 5)]).not.toContain(true);

@@ -4,6 +4,7 @@ import type { Consumer, ConsumerBatch, Lineage, TopicPartition } from '@barnabas
 import { deferred, sleep } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
 import { StreamsError } from '../errors.js';
+import type { StoreSpec } from '../topology/nodes.js';
 import type { DiskState, Position } from './disk-state.js';
 
 /** Changelog metadata needed to restore a store. */
@@ -18,6 +19,8 @@ export interface ChangelogInfo {
   readonly endOffset: number;
   /** Minimum time for which compaction retains tombstones (delete.retention.ms). */
   readonly deleteRetentionMs: number;
+  /** True also if the application may not read the topic's configuration. */
+  readonly isCompacted: boolean;
 }
 
 export interface Changelogs {
@@ -42,6 +45,8 @@ export interface Restoration {
   readonly signal: AbortSignal;
   /** Whether to keep following the changelog past the end offset until closed. */
   readonly isStandby: boolean;
+  /** Rejects a changelog that is not compacted, if retention has deleted records that the store lacks. */
+  readonly needsAllRecords: boolean;
   /**
    * Converts records to store entries if the topic is not a changelog. Records past the end offset are then skipped.
    */
@@ -64,6 +69,8 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
     const log = { topicId: facts.topicId, version: facts.lineage?.version ?? 0 };
     let { endOffset } = facts;
     if (!canContinue(state.position, facts, logStart, requestedAt)) await state.reset();
+    if (restoration.needsAllRecords && !facts.isCompacted && state.position.nextOffset < logStart)
+      throw stateLost(from);
     const startOffset = Math.max(state.position.nextOffset, logStart);
     // Keep the old completion time until the end is reached, because tombstones that the store needs may be compacted
     // meanwhile.
@@ -118,6 +125,17 @@ export async function restore(changelogs: Changelogs, restoration: Restoration):
   } finally {
     await reader.close(1_000);
   }
+}
+
+/** Whether a store's changelog is meant to keep every key. */
+export const needsWholeChangelog = ({ source, retentionMs, changelogConfigs }: StoreSpec): boolean =>
+  source === undefined && retentionMs === undefined && changelogConfigs?.['cleanup.policy'] === undefined;
+
+function stateLost({ topic, partition }: TopicPartition): StreamsError {
+  return new StreamsError(
+    'TOPOLOGY',
+    `Cannot restore the state in changelog ${topic}: it is not compacted, and retention has deleted records of partition ${partition}. Reset the application to rebuild the state, or set the topic's cleanup.policy to compact to continue without those records.`,
+  );
 }
 
 /** Returns 0 while the position is being looked up. */

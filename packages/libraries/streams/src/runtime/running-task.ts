@@ -21,7 +21,7 @@ import type { InputRecord, StoreChanges, TaskParts } from '../topology/task.js';
 import { DiskState } from './disk-state.js';
 import type { RestoreProgress } from './options.js';
 import type { Outputs } from './outputs.js';
-import { REFRESH_MS, restore } from './restore.js';
+import { needsWholeChangelog, REFRESH_MS, restore } from './restore.js';
 import type { Changelogs } from './restore.js';
 import type { SourceStores } from './source-stores.js';
 
@@ -143,6 +143,7 @@ export class RunningTask {
       onProgress: (offsets) => onRestore({ taskId: this.id, store, isStandby: false, ...offsets }),
       signal: this.#closing.signal,
       isStandby: false,
+      needsAllRecords: needsWholeChangelog(spec),
     });
   }
 
@@ -210,6 +211,13 @@ export class RunningTask {
     return this.#task?.pending ?? 0;
   }
 
+  /** The inputs with processed records that are not committed yet. */
+  get uncommitted(): readonly string[] {
+    return [...this.#positions]
+      .filter(([topic, offset]) => this.#committed.get(topic) !== offset)
+      .map(([topic]) => topic);
+  }
+
   /** Performs step 1 of a commit and sends the changelog records of step 2. Returns the positions to commit. */
   async prepareCommit(): Promise<ReadonlyMap<string, number>> {
     const task = this.#task;
@@ -223,7 +231,8 @@ export class RunningTask {
       const nextOffset = read ?? state?.position.nextOffset ?? 0;
       return { ...change, state, nextOffset, isFromSource: source !== undefined };
     });
-    const positions = new Map([...this.#positions].filter(([topic, offset]) => this.#committed.get(topic) !== offset));
+    const { uncommitted } = this;
+    const positions = new Map([...this.#positions].filter(([topic]) => uncommitted.includes(topic)));
     for (const prepared of this.#prepared) {
       const topic = changelogOf(prepared.store);
       if (topic === undefined) continue;

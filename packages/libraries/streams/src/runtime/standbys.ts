@@ -13,7 +13,7 @@ import type { StateStore } from '../state/stores.js';
 import type { StoreSpec, SubTopology } from '../topology/nodes.js';
 import { DiskState } from './disk-state.js';
 import type { CopyPosition, RestoreProgress } from './options.js';
-import { restore } from './restore.js';
+import { needsWholeChangelog, restore } from './restore.js';
 import type { Changelogs } from './restore.js';
 import type { SourceStores } from './source-stores.js';
 
@@ -163,6 +163,7 @@ export class Standbys {
         onPosition: (offset: number) => void copy.reached.set(store, { from, topics, offset }),
         onProgress: (offsets: RestoreOffsets) => onRestore({ taskId, store, isStandby: true, ...offsets }),
         signal,
+        needsAllRecords: needsWholeChangelog(spec),
       };
       try {
         if (source === undefined) await restore(topics, { ...restoration, isStandby: true });

@@ -4,8 +4,9 @@
  *
  *   CREATED -> REBALANCING <-> RUNNING -> PENDING_SHUTDOWN -> NOT_RUNNING, and ERROR after a failure
  */
-import { BarnabasClient } from '@barnabas/client';
+import { BarnabasClient, partitionForKey } from '@barnabas/client';
 import type { Consumer, RebalanceListener, TopicPartition } from '@barnabas/client';
+import { watchStateTopics } from '@barnabas/client/internals';
 import { deferred, every, noMetrics, toError } from '@barnabas/common';
 import type { Clock, Deferred, Timer, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
@@ -20,6 +21,7 @@ import type { Topology } from '../topology/graph.js';
 import type { SubTopology } from '../topology/nodes.js';
 import type { FailedRecord, OutputRecord } from '../topology/task.js';
 import { CacheMemory } from '../topology/update-cache.js';
+import { commitMetadata, committedCounts } from './commit-metadata.js';
 import { GlobalStores } from './global-stores.js';
 import { DeletedInputs } from './deleted-inputs.js';
 import { IdleInputs } from './idle-inputs.js';
@@ -28,6 +30,7 @@ import { Instances, clientIdOf } from './instances.js';
 import {
   TopicNames,
   checkCopartitioned,
+  checkUnchanged,
   currentCounts,
   discover,
   prepareTopics,
@@ -53,6 +56,8 @@ import { Queries } from './queries.js';
 import { waitForCluster } from './wait-for-cluster.js';
 import { RunningTask } from './running-task.js';
 import { seekToStart } from './start-offsets.js';
+import type { StartOffsetsParts } from './start-offsets.js';
+import { StatefulInputs } from './stateful-inputs.js';
 import { Counts } from './streams-metrics.js';
 import type { StreamsMetrics } from './streams-metrics.js';
 import { TaskSet } from './task-set.js';
@@ -126,6 +131,7 @@ export class Streams {
   #pendingRead: Promise<void> = Promise.resolve();
   #ticking: Timer | undefined;
   #checkTimer: Timer | undefined;
+  #topicWatch: Timer | undefined;
   #isScheduled = false;
   #isPaused = false;
   #isCommitRequested = false;
@@ -230,15 +236,17 @@ export class Streams {
       const { applicationId, replicationFactor, topicConfigs } = this.#options;
       const admin = this.#client.admin();
       await waitForCluster(admin, this.#options.client);
-      this.#counts = new Map(
-        await prepareTopics(this.#topology, {
-          applicationId,
-          replicationFactor,
-          topicConfigs,
-          admin,
-          notices: this.#notices,
-        }),
-      );
+      const notices = this.#notices;
+      const { counts, internal } = await prepareTopics(this.#topology, {
+        applicationId,
+        replicationFactor,
+        topicConfigs,
+        admin,
+        notices,
+      });
+      this.#counts = new Map(counts);
+      const warn = (text: string, action: string) => notices.warn(text, action);
+      if (this.#closing === undefined) this.#topicWatch = watchStateTopics(admin, this.#timers, internal, warn);
       this.#globals = new GlobalStores(this.#topology, {
         ...this.#options,
         client: this.#client,
@@ -352,6 +360,17 @@ export class Streams {
     const { applicationId, stateDir, groupInstanceId, allowAutoCreateTopics = true } = this.#options;
     const { bufferedRecordsPerPartition, maxTaskIdleMs, metadataMaxAgeMs } = this.#options;
     const { autoOffsetReset = 'earliest' } = this.#options;
+    const resetOf = (topic: string) =>
+      this.#topology.sourceOf(this.#names.inTopology(topic))?.options.offsetReset ?? autoOffsetReset;
+    const firstCounts = await this.#firstCounts(resetOf);
+    const firstCountOf = (topic: string) => firstCounts.get(topic) ?? this.#counts.get(this.#names.inTopology(topic));
+    const statefulInputs = new StatefulInputs({
+      subTopologies: this.#subTopologies,
+      names: this.#names,
+      counts: this.#counts,
+      admin: this.#client.admin(),
+      notices: this.#notices,
+    });
     const processId = this.#options.processId ?? (await instanceId(`${stateDir}/${applicationId}`));
     const transactionalId = `${applicationId}-${processId}`;
     const settings = {
@@ -377,6 +396,8 @@ export class Streams {
       clock: this.#clock,
       timers: this.#timers,
       idleInputs: new IdleInputs(consumer, maxTaskIdleMs, () => this.#clock.now()),
+      statefulInputs,
+      metadataOf: (topic) => commitMetadata(firstCountOf(topic)),
       bufferedRecords: bufferedRecordsPerPartition,
       requiredInputs: (sub, partition) => requiredInputs(sub, partition, this.#counts),
       makeTask: (sub, partition, inputs) => this.#makeTask(outputs, sub, partition, inputs),
@@ -389,10 +410,12 @@ export class Streams {
     const listener: RebalanceListener = {
       onAssigned: (partitions) =>
         tasks.runExclusive(async () => {
-          await seekToStart(consumer, partitions, this.#timers, (topic) => {
-            const reset = this.#topology.sourceOf(this.#names.inTopology(topic))?.options.offsetReset;
-            return reset === autoOffsetReset ? undefined : reset;
-          });
+          const rejection = await statefulInputs.checkAssigned(partitions);
+          if (rejection !== undefined) return void this.#fail(rejection);
+          await seekToStart(
+            { consumer, timers: this.#timers, byDefault: autoOffsetReset, resetOf, firstCountOf },
+            partitions,
+          );
           tasks.assigned(partitions);
           void this.#checkOtherPrograms();
         }),
@@ -424,6 +447,20 @@ export class Streams {
       if (tasks.lacksInputs) this.#findMissingInputs(tasks).catch((error: unknown) => this.#fail(error));
     });
     this.#pendingRead = tasks.read(() => this.#schedule()).catch((error: unknown) => this.#fail(error));
+  }
+
+  /**
+   * Returns the partition counts of an earlier run, if they matter: to tell where `latest` applies, and to check stores
+   * that have no changelog, whose partition count would show a change.
+   */
+  async #firstCounts(resetOf: StartOffsetsParts['resetOf']): Promise<ReadonlyMap<string, number>> {
+    const fromSources = this.#subTopologies.filter(
+      ({ isGlobal, stores }) => !isGlobal && stores.some(({ source }) => source !== undefined),
+    );
+    if (fromSources.length === 0 && this.#inputTopics().every((topic) => resetOf(topic) !== 'latest')) return new Map();
+    const counts = await committedCounts(this.#client.admin(), this.#options.applicationId);
+    for (const sub of fromSources) checkUnchanged(sub, this.#counts, (topic) => counts.get(topic));
+    return counts;
   }
 
   #inputTopics(): readonly string[] {
@@ -466,7 +503,7 @@ export class Streams {
     if (!(await discover(this.#topology, this.#names, admin).catch(() => false)) || this.#closing !== undefined) return;
     const { applicationId, replicationFactor, topicConfigs } = this.#options;
     const known = this.#counts;
-    const counts = await prepareTopics(this.#topology, {
+    const { counts } = await prepareTopics(this.#topology, {
       applicationId,
       replicationFactor,
       topicConfigs,
@@ -597,7 +634,10 @@ export class Streams {
     onRejected: (error: Error) => boolean,
   ): void {
     const record = { topic: this.#names.onCluster(topic), key, value, timestamp, headers };
-    outputs.send(partition === undefined ? record : { partition, ...record }, undefined, onRejected);
+    // Keys must stay with their state even if someone adds partitions to a repartition topic.
+    const count = this.#names.isInternal(topic) ? this.#counts.get(topic) : undefined;
+    const to = partition ?? (count === undefined || key === null ? undefined : partitionForKey(key, count));
+    outputs.send(to === undefined ? record : { partition: to, ...record }, undefined, onRejected);
   }
 
   #onFailure(outputs: Outputs, failed: FailedRecord): 'continue' | 'fail' {
@@ -639,6 +679,7 @@ export class Streams {
     if (!isFailed) this.#setState('PENDING_SHUTDOWN');
     this.#ticking?.cancel();
     this.#checkTimer?.cancel();
+    this.#topicWatch?.cancel();
     this.#localState.stop();
     const leaving = this.#leave(timeoutMs, isFailed, leavesGroup);
     leaving.catch(() => undefined);

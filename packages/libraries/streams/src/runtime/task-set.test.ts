@@ -82,6 +82,7 @@ test('a streams instance does not commit a transaction for tasks assigned before
     consumer,
     makeTask: () => ({
       isReady: true,
+      uncommitted: [],
       start: async () => {},
       flush: () => Promise.resolve(),
       prepareCommit: async () => new Map([['clicks', 7]]),
@@ -91,6 +92,8 @@ test('a streams instance does not commit a transaction for tasks assigned before
     requiredInputs: () => [],
     onProgress: () => {},
     purge: async () => {},
+    statefulInputs: { checkCommit: async () => {} },
+    metadataOf: () => '',
   } as never);
   tasks.assigned([CLICKS]);
   await tasks.commit();

@@ -21,6 +21,7 @@ import { commitOffsets, committedOffsets, membershipOf } from './membership.js';
 import type { Offsets, Outputs } from './outputs.js';
 import type { RunningTask } from './running-task.js';
 import { heldBy } from './start-offsets.js';
+import type { StatefulInputs } from './stateful-inputs.js';
 
 /** Records that a task processes before yielding to the next task, and then to the event loop. */
 const RECORDS_PER_ITERATION = 500;
@@ -33,6 +34,9 @@ export interface TaskSetParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly idleInputs: IdleInputs;
+  readonly statefulInputs: Pick<StatefulInputs, 'checkBatch' | 'checkCommit'>;
+  /** The metadata of a commit, by the topic's name in the cluster. */
+  readonly metadataOf: (topic: string) => string;
   readonly bufferedRecords: number;
   /** The topics that a task cannot start without, unless they were deleted. */
   readonly requiredInputs: (subTopology: SubTopology, partition: number) => readonly string[];
@@ -56,6 +60,8 @@ export class TaskSet {
   #membership: string | undefined;
   /** The index of the task with which the next round starts. */
   #nextTask = 0;
+  /** Checks of buffered batches. Nothing is processed until they have passed, or ever if one fails. */
+  readonly #checks: Promise<void>[] = [];
   #queueTail: Promise<unknown> = Promise.resolve();
 
   constructor(parts: TaskSetParts) {
@@ -88,7 +94,7 @@ export class TaskSet {
 
   /** Consumes until closed, and calls `onRecords` when there are records to process. */
   async read(onRecords: () => void): Promise<void> {
-    const { consumer, names, bufferedRecords, idleInputs } = this.#parts;
+    const { consumer, names, bufferedRecords, idleInputs, statefulInputs } = this.#parts;
     for await (const batch of consumer.batches()) {
       const topic = names.inTopology(batch.topic);
       const { partition } = batch;
@@ -96,6 +102,10 @@ export class TaskSet {
       const task = this.#tasks.get(this.#idOf({ topic: batch.topic, partition }));
       // The partition has just been revoked.
       if (task === undefined) continue;
+      const checked = statefulInputs.checkBatch(batch);
+      // The check is not awaited here, because the task may be closed and its input rewound meanwhile.
+      if (checked !== undefined) this.#checks.push(checked);
+      checked?.catch(this.#parts.onFailure);
       const [first] = batch.records;
       if (first !== undefined && !this.#firstRead.has(name)) this.#firstRead.set(name, first.offset);
       for (const { offset, key, value, timestamp, headers } of batch.records) {
@@ -116,6 +126,7 @@ export class TaskSet {
     let processed = 0;
     const [all, startedMs] = [this.all, clock.monotonic()];
     for (const task of [...all.slice(this.#nextTask), ...all.slice(0, this.#nextTask)]) {
+      while (this.#checks.length > 0) await this.#checks[0]?.then(() => this.#checks.shift());
       const isExhausted = (topic: string) =>
         idleInputs.has({ topic: names.onCluster(topic), partition: task.partition });
       processed += task.process(RECORDS_PER_ITERATION, isExhausted, isPaused, startedMs);
@@ -135,13 +146,21 @@ export class TaskSet {
 
   /** Commits all tasks. See RunningTask for the steps. */
   async commit(): Promise<void> {
-    const { outputs, consumer, names, purge } = this.#parts;
+    const { outputs, consumer, names, purge, statefulInputs, metadataOf } = this.#parts;
     const ready = this.all.filter(({ isReady }) => isReady);
+    await statefulInputs.checkCommit(
+      ready.flatMap(({ uncommitted, partition }) =>
+        uncommitted.map((topic) => ({ topic: names.onCluster(topic), partition })),
+      ),
+    );
     // One at a time, so that their time slices do not add up.
     for (const task of ready) await task.flush();
     const positions = await Promise.all(ready.map(async (task) => [task, await task.prepareCommit()] as const));
     const offsets = positions.flatMap(([task, of]) =>
-      [...of].map(([topic, offset]) => ({ topic: names.onCluster(topic), partition: task.partition, offset })),
+      [...of].map(([name, offset]) => {
+        const topic = names.onCluster(name);
+        return { topic, partition: task.partition, offset, metadata: metadataOf(topic) };
+      }),
     );
     await outputs.commit(() => this.#committer(), offsets);
     await Promise.all(ready.map((task) => task.store()));

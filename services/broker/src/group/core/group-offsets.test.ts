@@ -1,4 +1,5 @@
 /** The rules for committed offsets, one per test. */
+import { RETAINED_OFFSET } from '@barnabas/protocol';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
 import { TestMetadata } from '../../coordinator/core/test-kit/metadata.js';
 import type { TestCoordinator } from './test-kit/coordinator.js';
@@ -282,6 +283,25 @@ describe('committed offsets', () => {
     expect(coordinator.shard.group('g')).toBeUndefined();
     coordinator.move({ compacted: true });
     expect(coordinator.shard.size).toBe(0);
+  });
+
+  test('the offsets of a group with a retained commit do not expire, even after a reset', () => {
+    const coordinator = createCoordinator(2, { settings: { offsetsRetentionMs: 3_600_000 } });
+    const topicId = coordinator.metadata.topicId('orders');
+    const set = (partition: number, offset: number, metadata: string) =>
+      coordinator.commit({
+        groupId: 'g',
+        ...nonMember,
+        offsets: [{ topicId, partition, offset, leaderEpoch: -1, metadata }],
+      });
+    set(0, 9, `${RETAINED_OFFSET} partitions=2`);
+    set(1, 4, '');
+    set(0, 5, '');
+    coordinator.advanceInSteps(8_000_000);
+    expect([committedOffset(coordinator, 0), committedOffset(coordinator, 1)]).toEqual([5, 4]);
+    set(0, 5, 'another owner');
+    coordinator.advanceInSteps(8_000_000);
+    expect(coordinator.shard.group('g')).toBeUndefined();
   });
 
   test('mirrored offsets do not expire until their topic is promoted', () => {

@@ -11,6 +11,8 @@
  * The offsets of a mirror's groups are copies (`mirrored`). Only the source knows whether they are still needed, so
  * they do not expire here until the topic is promoted.
  *
+ * The offsets of a group with a retained commit (retained-offsets.ts) do not expire at all. A reset keeps that mark.
+ *
  * Request errors: INVALID_GROUP_ID, INVALID_REQUEST, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, FENCED_MEMBER_EPOCH (a
  * superseded stream), STALE_MEMBER_EPOCH (not the member's epoch).
  * Per-partition errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID, OFFSET_METADATA_TOO_LARGE, INVALID_REQUEST,
@@ -19,7 +21,7 @@
  */
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
-import { BarnabasError, checkPartitionCount } from '@barnabas/protocol';
+import { BarnabasError, checkPartitionCount, isRetainedOffset, RETAINED_OFFSET } from '@barnabas/protocol';
 import { hasExpired } from '../../coordinator/core/coordinator-shard.js';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { partitionKey } from '../../coordinator/core/partition-key.js';
@@ -123,13 +125,14 @@ export function commitOffsets(
       const before = plan.find(request.groupId)?.offsets.get(partitionKey(topicId, partition));
       const isCounted = member !== undefined && replaces !== true;
       const rewinds = isCounted ? (commit.rewinds ?? before?.rewinds ?? 0) : rewindsOfReset(commit, before);
+      const isReset = member === undefined && !isCopy && metadata === '';
       const local = {
         topicId,
         partition,
         topic,
         offset,
         leaderEpoch,
-        metadata,
+        metadata: isReset && isRetainedOffset(before?.metadata ?? '') ? RETAINED_OFFSET : metadata,
         rewinds,
         commitTimestampMs: now.wallMs,
       };
@@ -234,6 +237,7 @@ export function expireOffsets(plan: Plan, groupId: string, now: Now, context: As
   }
   const group = plan.find(groupId);
   if (group === undefined) return;
+  const isRetained = [...group.offsets.values()].some(({ metadata }) => isRetainedOffset(metadata));
   for (const committed of group.offsets.values()) {
     const topic = committed.mirrored === true ? context.image.topics.withId(committed.topicId) : undefined;
     if (topic !== undefined) {
@@ -242,6 +246,7 @@ export function expireOffsets(plan: Plan, groupId: string, now: Now, context: As
       }
       continue;
     }
+    if (isRetained && context.image.topics.withId(committed.topicId) !== undefined) continue;
     const since = Math.max(committed.commitTimestampMs, group.emptySinceMs);
     if (!hasExpired(since, context.settings.offsetsRetentionMs, now)) continue;
     if (!isSubscribedTo(group, committed, context)) plan.add(offsetTombstone(groupId, committed));
