@@ -14,7 +14,8 @@ export class MemoryFile {
   #dirty: (readonly [from: number, to: number])[] = [];
 
   put(bytes: Buffer, position: number): void {
-    this.content = resized(this.content, Math.max(this.content.length, position + bytes.length));
+    const resize = position >= this.content.length ? extended : resized;
+    this.content = resize(this.content, Math.max(this.content.length, position + bytes.length));
     bytes.copy(this.content, position);
     this.#dirty.push([position, position + bytes.length]);
   }
@@ -53,7 +54,9 @@ export class MemoryFile {
   }
 
   #writeBack(size: number, isWritten: () => boolean): void {
-    this.#durable = resized(this.#durable, size);
+    const { length } = this.#durable;
+    const isAppend = size >= length && this.#dirty.every(([from]) => from >= length);
+    this.#durable = (isAppend ? extended : resized)(this.#durable, size);
     for (const [from, to] of this.#dirty) {
       const end = Math.min(to, size);
       for (let at = from; at < end; ) {
@@ -71,6 +74,17 @@ function resized(bytes: Buffer, size: number): Buffer {
   const copy = Buffer.alloc(size);
   bytes.copy(copy);
   return copy;
+}
+
+/** The length up to which each buffer of `extended` is in use. */
+const usedBytes = new WeakMap<ArrayBufferLike, number>();
+
+/** Like `resized`, for a caller that changes only the added bytes. A copy for each append would take quadratic time. */
+function extended(bytes: Buffer, size: number): Buffer {
+  let { buffer } = bytes;
+  if (usedBytes.get(buffer) !== bytes.length || size > buffer.byteLength) buffer = resized(bytes, 2 * size).buffer;
+  usedBytes.set(buffer, size);
+  return Buffer.from(buffer, 0, size);
 }
 
 /** Applies a disk change through its store, where it may fail or stall. */
