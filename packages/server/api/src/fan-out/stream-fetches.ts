@@ -25,6 +25,7 @@ import type {
 import { InvariantError } from '@barnabas/common';
 import { readBatchHeader, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
+import type { StreamMemory } from '@barnabas/rpc';
 import type { Candidate, FanOut, Registration } from './fan-out.js';
 import { DATA_OVERHEAD_BYTES } from './shared-tail.js';
 import type { SharedTail, TailChunk, TailReader } from './shared-tail.js';
@@ -38,11 +39,13 @@ export interface StreamFetchListener {
 
 export type StreamFetch = Pick<FetchSubscription, 'close'>;
 
+type StreamFetchOptions = FetchSessionOptions & { readonly memory: StreamMemory };
+
 export class StreamFetches {
   readonly #state: StreamState;
 
   /** Without `fanOut`, nothing is shared. */
-  constructor(router: ClusterRouter, fanOut: FanOut | undefined, options: FetchSessionOptions) {
+  constructor(router: ClusterRouter, fanOut: FanOut | undefined, options: StreamFetchOptions) {
     this.#state = new StreamState(new FetchSession(router, options), fanOut, options);
   }
 
@@ -75,7 +78,7 @@ class StreamState {
   constructor(
     readonly session: FetchSession,
     readonly fanOut: FanOut | undefined,
-    readonly options: FetchSessionOptions,
+    readonly options: StreamFetchOptions,
   ) {}
 
   get heldBytes(): number {
@@ -92,14 +95,14 @@ class StreamState {
     const { windowBytes, memory } = this.options;
     // While a partition waits, the others must not refill the buffer, or it could wait forever.
     if (this.waiting.size > 0 || this.heldBytes >= windowBytes) return undefined;
-    if (memory?.tryHold(bytes + DATA_OVERHEAD_BYTES) === false) return undefined;
+    if (!memory.tryHold(bytes + DATA_OVERHEAD_BYTES)) return undefined;
     this.#sharedBytes += bytes;
     let isReleased = false;
     return () => {
       if (isReleased) return;
       isReleased = true;
       this.#sharedBytes -= bytes;
-      memory?.release(bytes + DATA_OVERHEAD_BYTES);
+      memory.release(bytes + DATA_OVERHEAD_BYTES);
       this.resumeWaiting();
     };
   }
