@@ -16,17 +16,19 @@ import {
   FetchStream,
   listOffsets,
 } from '@barnabas/broker/parts';
-import { noMetrics } from '@barnabas/common';
-import type { Logger } from '@barnabas/common';
+import { MemoryBudget, noMetrics } from '@barnabas/common';
+import type { Logger, ServerTimers } from '@barnabas/common';
 import { openLogManager } from '@barnabas/log';
 import type { LogConfig, LogManager, LogManagerOptions } from '@barnabas/log';
 import { changesBetween, configuredBroker, emptyImage } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { ANONYMOUS_PRINCIPAL, LOCAL_PEER, serverEnvironment, UNMETERED } from '@barnabas/rpc';
+import { ANONYMOUS_PRINCIPAL, LOCAL_PEER, UNMETERED } from '@barnabas/rpc';
 import type { Caller } from '@barnabas/rpc';
 import type { StoreFactory } from '@barnabas/store';
+import { planLoad } from '../cluster/load.js';
+import { SimulatedSlicer, SimulatedWorkers } from '../cluster/nodes/event-loop.js';
 import { MountedFactory } from '../disk/mounted-factory.js';
 import { Scope } from '../kernel/scheduler.js';
 import { NODE_ID } from './fake-controller.js';
@@ -114,15 +116,17 @@ export class BrokerProcess {
   async start(): Promise<void> {
     const { plan, scheduler, rng } = this.world;
     const clock = scheduler.clock(() => this.world.skewMs);
+    const scope = this.#scope;
+    const { budgetBytes, longSteps } = planLoad(rng, false);
+    const memory = new MemoryBudget(budgetBytes, scope);
+    const timers: ServerTimers = {
+      after: (delayMs, callback) => scope.after(delayMs, callback),
+      slicer: new SimulatedSlicer(this.world, scope, longSteps),
+      workers: new SimulatedWorkers(this.world, scope, memory),
+    };
     this.#node = await ReplicaNode.open({
       config: plan.config,
-      environment: serverEnvironment({
-        clock,
-        timers: this.#scope,
-        random: rng,
-        logger: this.#logger(),
-        metrics: noMetrics,
-      }),
+      environment: { clock, timers, memory, random: rng, logger: this.#logger(), metrics: noMetrics },
       openLogs: (options) => this.#openLogs(options),
       configs: this.#configs,
       publisher: this.#publisher,

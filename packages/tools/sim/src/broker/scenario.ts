@@ -27,6 +27,7 @@ export const brokerScenario: Scenario = {
     'batches acknowledged again': 30,
     'records served': 3000,
     'record deletions': 20,
+    'jobs suspended': 50,
     'rejected OUT_OF_ORDER_SEQUENCE_NUMBER': 1,
     'rejected REQUEST_TIMED_OUT': 10,
     'rejected KAFKA_STORAGE_ERROR': 20,

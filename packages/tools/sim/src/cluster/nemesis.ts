@@ -28,6 +28,9 @@ export class ClusterNemesis {
     this.#outages = new Outages(cluster);
     this.#restores = new DiskRestores(cluster);
     this.#scheduleNextAction();
+    // Some scenarios inject only a few faults in a run, and this one takes seconds to have an effect.
+    if (cluster.plan.faults.includes('memoryPressure'))
+      cluster.scheduleFault(cluster.rng.between(2000, 5000), 'nemesis', () => this.#inject('memoryPressure'));
   }
 
   /** Heals all faults after `count` events. All work in progress must then complete. */
@@ -38,7 +41,10 @@ export class ClusterNemesis {
     trace.note('  everything is healed');
     network.join();
     network.links.disableLateDelivery();
-    for (const node of nodes) node.disk.heal();
+    for (const node of nodes) {
+      node.disk.heal();
+      node.relieveMemory();
+    }
   }
 
   #scheduleNextAction(): void {
@@ -127,6 +133,10 @@ export class ClusterNemesis {
         return this.admin.addPartitions();
       case 'election':
         return this.admin.electPreferred();
+      case 'memoryPressure':
+        for (const item of rng.chance(0.5) ? [node] : brokers)
+          item.fillMemory(rng.pick([0.8, 0.88, 0.95]), rng.between(200, 12_000));
+        return;
       default:
         unreachable(fault);
     }

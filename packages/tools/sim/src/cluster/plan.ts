@@ -5,7 +5,7 @@ import { controllerConfig } from '@barnabas/controller';
 import type { ControllerConfig } from '@barnabas/controller';
 import type { DiskLatency } from '../disk/simulated-disk.js';
 import type { Rng } from '../kernel/rng.js';
-import { planLoad } from './load.js';
+import { planLoad, withLargeRecords } from './load.js';
 import type { LoadPlan } from './load.js';
 import type { NetworkPlan } from './network/network.js';
 import { planTopics } from './topics.js';
@@ -43,11 +43,15 @@ export const CLUSTER_FAULTS = [
   'reassignment',
   'morePartitions',
   'election',
+  'memoryPressure',
 ] as const;
 export type ClusterFault = (typeof CLUSTER_FAULTS)[number];
 
-/** With `acksOne`, producers accept the leader's acknowledgement alone, and resend nothing to its successor. */
-export type RunRequirement = ClusterFault | TopicRequirement | 'acksOne';
+/**
+ * With `acksOne`, producers accept the leader's acknowledgement alone, and resend nothing to its successor.
+ * With `longSteps`, sliced work is often suspended.
+ */
+export type RunRequirement = ClusterFault | TopicRequirement | 'acksOne' | 'longSteps';
 
 export interface ClusterPlan {
   readonly controllers: number;
@@ -73,7 +77,7 @@ export interface ClusterPlan {
 }
 
 const isTopicRequirement = (need: RunRequirement): need is TopicRequirement =>
-  need !== 'acksOne' && !(CLUSTER_FAULTS as readonly string[]).includes(need);
+  need !== 'acksOne' && need !== 'longSteps' && !(CLUSTER_FAULTS as readonly string[]).includes(need);
 
 export function planCluster(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
   const brokers = rng.pick([3, 3, 4, 5]);
@@ -99,8 +103,14 @@ export function planCluster(rng: Rng, needs: readonly RunRequirement[]): Cluster
     },
     idleCloseMs: rng.between(500, 10_000),
     ...nodeConfigs(rng, controllers),
-    load: planLoad(rng),
+    load: planLoad(rng, needs.includes('longSteps')),
   };
+}
+
+/** Like `planCluster`, and the producers of some runs also send large records. */
+export function planClusterWithLargeRecords(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
+  const plan = planCluster(rng, needs);
+  return { ...plan, load: withLargeRecords(rng, plan.load) };
 }
 
 /** Picks some faults, or only a few so that each is exercised more deeply. */

@@ -16,8 +16,9 @@ import { Cluster } from './cluster.js';
 import { DirectedRun } from './directed/director.js';
 import { DIRECTED_CLUSTER_SCENARIOS } from './directed/scenarios.js';
 import { ClusterNemesis } from './nemesis.js';
+import type { RoleNode } from './nodes/role-node.js';
 import { Operator } from './operator.js';
-import { planCluster } from './plan.js';
+import { planClusterWithLargeRecords } from './plan.js';
 import { CLUSTER_BUGS } from './injected-bugs/index.js';
 import { NO_CLUSTER_BUG } from './injected-bugs/injected-bug.js';
 import type { ClusterBug } from './injected-bugs/injected-bug.js';
@@ -63,6 +64,12 @@ export const clusterScenario: Scenario = {
     clockStep: 2,
     'logs corrupted': 1,
     'deletion of records': 1,
+    'large records sent': 10,
+    'jobs suspended': 100,
+    'worker tasks': 1,
+    'requests that waited for memory': 10,
+    'responses that waited for memory': 1,
+    'calls ended for lack of memory': 1,
   },
   run: (options: RunOptions) => run('cluster', options, () => createRun(options)),
 };
@@ -83,7 +90,7 @@ export class ClusterRun implements ScenarioRun {
   constructor(
     private readonly options: RunOptions,
     bug: ClusterBug,
-    planOf = planCluster,
+    planOf = planClusterWithLargeRecords,
   ) {
     const cluster = new Cluster(options.seed, bug, planOf);
     const { plan } = cluster;
@@ -122,7 +129,19 @@ export class ClusterRun implements ScenarioRun {
       () => this.#isDone(),
       () => this.#describePending(),
     );
+    await this.#untilRequestsAreReleased(events);
     await this.audit(events);
+  }
+
+  /** Nodes call each other all the time, so each one need only be without requests at some moment. */
+  async #untilRequestsAreReleased(events: Events): Promise<void> {
+    let holding = this.sim.nodes;
+    const heldBy = ({ process }: RoleNode): number => process?.memory.bytesOf('requests') ?? 0;
+    await events.until(
+      'the memory of all requests is released',
+      () => (holding = holding.filter((node) => heldBy(node) > 0)).length === 0,
+      () => holding.map((node) => `${node.name} holds ${heldBy(node)} bytes`).join('; '),
+    );
   }
 
   /**

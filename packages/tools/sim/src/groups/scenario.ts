@@ -25,6 +25,8 @@ export const groupsScenario: Scenario = {
   events: 6000,
   bugs: GROUP_BUGS,
   minCounts: {
+    'jobs suspended': 20,
+    'responses that waited for memory': 5,
     'records acknowledged': 3000,
     'records delivered': 4000,
     'records delivered again': 100,

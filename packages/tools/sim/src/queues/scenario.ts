@@ -23,6 +23,8 @@ export const queuesScenario: Scenario = {
   bugs: QUEUE_BUGS,
   directed: [...DIRECTED_QUEUE_SCENARIOS.keys()],
   minCounts: {
+    'jobs suspended': 20,
+    'requests that waited for memory': 5,
     'records delivered': 1000,
     'records delivered again': 200,
     'records with ACCEPT': 500,

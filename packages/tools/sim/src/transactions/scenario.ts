@@ -30,6 +30,8 @@ export const transactionsScenario: Scenario = {
   events: 6000,
   bugs: BUGS,
   minCounts: {
+    'jobs suspended': 20,
+    'requests that waited for memory': 5,
     'transactions committed': 200,
     'transactions aborted': 50,
     'records read': 1000,

@@ -28,6 +28,8 @@ const STATE_LOSS_ERRORS = new Set([
   'INVALID_PRODUCER_EPOCH',
 ]);
 
+const LARGE_RECORD_CHANCE = 0.05;
+
 export class ClusterProducer {
   readonly #style: Style;
   readonly #process: ClientProcess;
@@ -38,6 +40,7 @@ export class ClusterProducer {
   readonly #created = new Map<string, number>();
   /** Partitions in which a record has failed. */
   readonly #uncertain = new Set<string>();
+  #largeRecordsLeft: number;
   #pending = 0;
   #isDone = false;
 
@@ -54,6 +57,8 @@ export class ClusterProducer {
       maxPending: rng.between(1, 30),
       maxPaddingBytes: rng.pick([0, 100, 400]),
     };
+    const { largeRecords } = env.plan.load;
+    this.#largeRecordsLeft = largeRecords?.count ?? 0;
     this.#hotPartition = rng.below(1000);
     this.#process = new ClientProcess(env, this.name);
     this.#producer = this.#process.client.producer({
@@ -66,6 +71,7 @@ export class ClusterProducer {
       requestTimeoutMs: 1500,
       deliveryTimeoutMs: rng.between(2000, 20_000),
       maxBlockMs: 5000,
+      ...(largeRecords?.isCompressed === true && { compressionType: 'lz4', maxRequestSize: largeRecords.bytes + 1024 }),
     });
     this.#scheduleSend();
   }
@@ -118,12 +124,12 @@ export class ClusterProducer {
 
   /** Returns whether the record was acknowledged. Never rejects. */
   async #send(topic: string, partition: number): Promise<boolean> {
-    const { rng, counters } = this.env;
+    const { counters } = this.env;
     const topicPartition = `${topic}-${partition}`;
     const number = this.#created.get(topicPartition) ?? 0;
     this.#created.set(topicPartition, number + 1);
     const tag = tagOf(this.session, this.#style.isIdempotent, topicPartition, number);
-    const value = `${tag} ${'x'.repeat(rng.between(0, this.#style.maxPaddingBytes))}`;
+    const value = `${tag} ${'x'.repeat(this.#paddingBytes())}`;
     this.#pending += 1;
     try {
       this.#onAcknowledged(tag, await this.#producer.send({ topic, partition, value }));
@@ -135,6 +141,16 @@ export class ClusterProducer {
       this.#pending -= 1;
       counters.count('records settled');
     }
+  }
+
+  #paddingBytes(): number {
+    const { rng, plan, counters } = this.env;
+    const { largeRecords } = plan.load;
+    if (largeRecords === undefined || this.#largeRecordsLeft === 0 || !rng.chance(LARGE_RECORD_CHANCE))
+      return rng.between(0, this.#style.maxPaddingBytes);
+    this.#largeRecordsLeft -= 1;
+    counters.count('large records sent');
+    return largeRecords.bytes;
   }
 
   #onAcknowledged(tag: string, { topic, partition, offset }: RecordMetadata): void {

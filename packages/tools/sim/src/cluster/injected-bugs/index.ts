@@ -9,6 +9,7 @@ import {
   ignoreSequences,
   truncateToHighWatermark,
 } from './log-bugs.js';
+import * as loadBugs from './load-bugs.js';
 import * as messageBugs from './message-bugs.js';
 import type { ClusterBug } from './injected-bug.js';
 import * as replicaBugs from './replica-bugs.js';
@@ -21,4 +22,5 @@ export const CLUSTER_BUGS: readonly ClusterBug[] = [
   ...Object.values(faultBugs),
   ...Object.values(diskBugs),
   ...Object.values(electionBugs),
+  ...Object.values(loadBugs),
 ];

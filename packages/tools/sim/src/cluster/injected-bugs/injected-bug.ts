@@ -3,7 +3,7 @@
  * the simulator can enable one. Each exists to prove that a checker can fail.
  */
 import type { GroupCoordinatorOptions, ReplicaNode, ReplicaPartition } from '@barnabas/broker/parts';
-import type { Clock, ServerTimers } from '@barnabas/common';
+import type { Clock, MemoryBudget, ServerTimers } from '@barnabas/common';
 import type { ControllerConfig, ControllerRuntime } from '@barnabas/controller';
 import type { LogManager } from '@barnabas/log';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -43,6 +43,8 @@ export interface ClusterBug {
   replica?(replica: ReplicaPartition, context: BugContext): void;
   /** Replaces parts of a node's timers. */
   timers?(timers: ServerTimers, clock: Clock): Partial<ServerTimers>;
+  /** A node's memory budget, before the node starts. */
+  memory?(budget: MemoryBudget, context: BugContext): void;
   /** The options of a broker's group coordinator. */
   coordinator?(options: GroupCoordinatorOptions, context: BugContext): GroupCoordinatorOptions;
   /** A message as it arrives. */

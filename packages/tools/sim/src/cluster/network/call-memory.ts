@@ -24,8 +24,17 @@ export interface CallMemoryOptions {
   readonly reject: (error: BarnabasError) => void;
 }
 
+class CountedResponses extends ResponseMemory {
+  onWait: (() => void) | undefined;
+
+  override whenAvailable(bytes: number, resume: () => void): void {
+    this.onWait?.();
+    super.whenAvailable(bytes, resume);
+  }
+}
+
 export class CallMemory {
-  readonly responses: ResponseMemory;
+  readonly responses: CountedResponses;
   /** The charge for the request that is being handled. */
   #requestBytes = 0;
   #hasDelivered = false;
@@ -33,10 +42,11 @@ export class CallMemory {
 
   constructor(private readonly options: CallMemoryOptions) {
     const { budget, account, route } = options;
-    this.responses = new ResponseMemory(budget, account, route.isInternal ? 'reserved' : 'client', {
+    this.responses = new CountedResponses(budget, account, route.isInternal ? 'reserved' : 'client', {
       abort: () => this.#reject(),
       keepRequest: () => this.#takeRequest(),
     });
+    this.responses.onWait = () => options.counters.count('responses that waited for memory');
   }
 
   get isWaiting(): boolean {

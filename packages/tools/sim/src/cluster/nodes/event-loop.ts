@@ -7,15 +7,18 @@ import type { MemoryBudget, Steps, Workers, WorkerTask } from '@barnabas/common'
 import type { Scope } from '../../kernel/scheduler.js';
 import type { Simulation } from '../../kernel/simulation.js';
 
+type Chances = Pick<Simulation, 'rng' | 'counters'>;
+
 /** Longer than a slice, so that a turn that sees it pass is over. */
 const LONG_STEP_MS = 20;
+const EARLIER_JOB_CHANCE = 0.4;
 const MAX_TASK_MS = 300;
 const TASK_FAILURE_CHANCE = 0.1;
 
 /** Runs callbacks in order, each in its own event, as `setImmediate` does. */
-function turnsOf({ rng }: Simulation, scope: Scope): (callback: () => void) => void {
+export function turnsOf({ rng }: Chances, scope: Scope, maxDelayMs: number): (callback: () => void) => void {
   const callbacks: (() => void)[] = [];
-  const schedule = (): void => void scope.after(rng.between(0, LONG_STEP_MS), runFirst, 'turn');
+  const schedule = (): void => void scope.after(rng.between(0, maxDelayMs), runFirst, 'turn');
   const runFirst = (): void => {
     callbacks[0]?.();
     callbacks.shift();
@@ -26,15 +29,20 @@ function turnsOf({ rng }: Simulation, scope: Scope): (callback: () => void) => v
   };
 }
 
+function* longJob(): Steps {
+  yield;
+  yield;
+}
+
 export class SimulatedSlicer extends TimeSlicer {
   constructor(
-    private readonly sim: Simulation,
+    private readonly sim: Chances,
     scope: Scope,
     /** The probability that a step uses up its turn. */
     private readonly longSteps: number,
   ) {
     let nowMs = 0;
-    super(() => (nowMs += sim.rng.chance(longSteps) ? LONG_STEP_MS : 0), turnsOf(sim, scope));
+    super(() => (nowMs += sim.rng.chance(longSteps) ? LONG_STEP_MS : 0), turnsOf(sim, scope, LONG_STEP_MS));
   }
 
   /** The inherited one would cost an event for every turn in which it is called. */
@@ -42,13 +50,9 @@ export class SimulatedSlicer extends TimeSlicer {
     return this.longSteps > 0 && this.sim.rng.chance(this.longSteps);
   }
 
-  override pause(): Promise<void> | undefined {
-    const pause = super.pause();
-    if (pause !== undefined) this.sim.counters.count('loops paused');
-    return pause;
-  }
-
+  /** Large requests are too costly to be frequent, so some jobs wait for an imagined large one of their owner. */
   override run<Result>(steps: Steps<Result>, owner?: object): Result | Promise<Result> {
+    if (owner !== undefined && this.isOver && this.sim.rng.chance(EARLIER_JOB_CHANCE)) void super.run(longJob(), owner);
     const result = super.run(steps, owner);
     if (result instanceof Promise) this.sim.counters.count('jobs suspended');
     return result;
@@ -60,7 +64,7 @@ export class SimulatedWorkers implements Workers {
   readonly #thread = new ConcurrencyLimit(1);
 
   constructor(
-    private readonly sim: Simulation,
+    private readonly sim: Chances,
     private readonly scope: Scope,
     private readonly memory: MemoryBudget,
   ) {}

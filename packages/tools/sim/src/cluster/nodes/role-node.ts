@@ -13,7 +13,7 @@ import { SimulatedDisk } from '../../disk/simulated-disk.js';
 import { Scope } from '../../kernel/scheduler.js';
 import type { ClusterEnvironment } from '../environment.js';
 import type { Host } from '../network/host.js';
-import { SimulatedSlicer, SimulatedWorkers } from './event-loop.js';
+import { SimulatedSlicer, SimulatedWorkers, turnsOf } from './event-loop.js';
 import { MachineClock } from './machine-clock.js';
 import { simulatedLogger } from './simulated-logger.js';
 
@@ -54,6 +54,7 @@ export abstract class RoleNode {
   isAbsent = false;
   #process: NodeProcess | undefined;
   #incarnationCount = 0;
+  #relieveMemory: (() => void) | undefined;
 
   constructor(
     readonly kind: 'controller' | 'broker',
@@ -111,6 +112,27 @@ export abstract class RoleNode {
     this.#process?.scope.suspend(ms);
   }
 
+  /** Other clients hold requests that take this fraction of the memory budget, for a while. */
+  fillMemory(fraction: number, ms: number): void {
+    this.relieveMemory();
+    if (this.#process === undefined) return;
+    const { memory, scope } = this.#process;
+    const account = memory.account({ protocol: 'http', address: 'others', principal: '', clientId: '' });
+    account.charge('requests', Math.floor(memory.limitBytes * fraction));
+    account.close();
+    const timer = scope.after(ms, () => this.relieveMemory(), 'other clients finish');
+    this.#relieveMemory = () => {
+      timer.cancel();
+      scope.whenRunning(() => account.release('requests', account.bytes));
+    };
+  }
+
+  /** Ends `fillMemory` now. */
+  relieveMemory(): void {
+    this.#relieveMemory?.();
+    this.#relieveMemory = undefined;
+  }
+
   /** Shuts down gracefully, and kills the process if that takes too long. */
   stop(graceMs: number): void {
     const process = this.#process;
@@ -162,9 +184,10 @@ export abstract class RoleNode {
     const { env, host } = this;
     const logger = simulatedLogger(env, this.name);
     const { clock } = this;
-    const { budgetBytes, longSteps } = env.plan.load;
-    const ownTimers = clock.timers(scope);
+    const { budgetBytes, longSteps, hasTurns } = env.plan.load;
+    const ownTimers = { ...clock.timers(scope), ...(hasTurns && { afterIo: turnsOf(env, scope, 0) }) };
     const memory = new MemoryBudget(budgetBytes, ownTimers);
+    env.bug.memory?.(memory, env);
     const slicer = new SimulatedSlicer(env, scope, longSteps);
     const timers = { ...ownTimers, slicer, workers: new SimulatedWorkers(env, scope, memory) };
     return {

@@ -192,7 +192,7 @@ export class ReplicaLog {
 
 /** A record's value without its padding. */
 export function tagIn(value: Uint8Array): string {
-  const text = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('latin1');
-  const index = text.indexOf(' ');
-  return index < 0 ? text : text.slice(0, index);
+  const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
+  const index = bytes.indexOf(' ');
+  return bytes.toString('latin1', 0, index < 0 ? bytes.length : index);
 }
