@@ -1,29 +1,37 @@
 import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
-import { BarnabasError, v1 } from '@barnabas/protocol';
-import { MemoryStoreFactory } from '@barnabas/store';
+import { BarnabasError, internal, v1 } from '@barnabas/protocol';
+import { CLUSTER_ID } from '../../../test/support/memory-cluster.js';
 import { until } from '../../../test/support/until.js';
 import { brokerConfig } from './config.js';
-import { CLUSTER_ID } from './test-kit/scripted-controller.js';
-import { BROKER_ADDRESS, TestBroker } from './test-kit/test-broker.js';
+import { BROKER_ADDRESS, TestBroker, WITHOUT_JOURNAL } from './test-kit/test-broker.js';
 import { credit, errorCodeOf, produceRequest, RecordedStream, recordsEntry, subscribe } from './test-kit/requests.js';
 
-const BOUND = { host: '127.0.0.1', port: 2 };
+const KEEPS_LEADERSHIPS = { 'controlled.shutdown.enable': false };
+const CONTROLLER = internal.ControllerServiceDefinition;
 
 let broker: TestBroker;
+const registration = () => broker.controller.image.brokers.get(1);
+
+/** Makes the controller withhold its consent to a shutdown. */
+function preventLeaving({ controller }: TestBroker): void {
+  controller.intercept(CONTROLLER, (next) => ({
+    brokerHeartbeat: async (...call) => ({ ...(await next.brokerHeartbeat(...call)), shouldShutDown: false }),
+  }));
+}
 
 afterEach(() => broker.stop());
 
 describe('broker startup', () => {
   it('a broker registers its address, and serves requests once it is unfenced', async () => {
-    broker = new TestBroker({ config: { 'broker.rack': 'r1' } });
+    broker = await TestBroker.create({ config: { 'broker.rack': 'r1' } });
     await expect(broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]))).rejects.toMatchObject({
       errorName: 'BROKER_NOT_AVAILABLE',
     });
-    await broker.role.start(BOUND);
+    await broker.node.start();
     const { brokers, clusterId } = await broker.metadata.describeCluster({});
     expect(clusterId).toBe(CLUSTER_ID);
-    expect(brokers).toMatchObject([{ id: 1, host: '127.0.0.1', port: 2, rack: 'r1', fenced: false }]);
+    expect(brokers).toMatchObject([{ id: 1, host: 'broker-1.invalid', port: 7700, rack: 'r1', fenced: false }]);
   });
 
   it('a broker registers the address from advertised.listeners', async () => {
@@ -45,29 +53,31 @@ describe('broker startup', () => {
   });
 
   it('a broker retries its registration until the controller has dropped its previous incarnation', async () => {
-    broker = new TestBroker();
-    broker.controller.registrationErrors.push(
+    broker = await TestBroker.create();
+    broker.controller.rejectNext(
+      CONTROLLER,
+      'registerBroker',
       new BarnabasError('DUPLICATE_BROKER_REGISTRATION', 'still alive'),
       new BarnabasError('DUPLICATE_BROKER_REGISTRATION', 'still alive'),
     );
-    await broker.role.start(BOUND);
-    expect(broker.controller.registrations.get(1)).toMatchObject({ fenced: false });
+    await broker.node.start();
+    expect(registration()).toMatchObject({ fenced: false });
   });
 
   it('broker startup fails at once on a fatal registration error, and after the timeout if no controller responds', async () => {
-    broker = new TestBroker();
-    broker.controller.registrationErrors.push(new BarnabasError('INVALID_REGISTRATION', 'not you'));
-    await expect(broker.role.start(BOUND)).rejects.toMatchObject({ errorName: 'INVALID_REGISTRATION' });
-    const alone = new TestBroker({ config: { 'initial.broker.registration.timeout.ms': 50 } });
-    alone.controller.stop();
-    await expect(alone.role.start(BOUND)).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
-    await alone.role.stop(100);
+    broker = await TestBroker.create();
+    broker.controller.rejectNext(CONTROLLER, 'registerBroker', new BarnabasError('INVALID_REGISTRATION', 'not you'));
+    await expect(broker.node.start()).rejects.toMatchObject({ errorName: 'INVALID_REGISTRATION' });
+    const alone = await TestBroker.create({ config: { 'initial.broker.registration.timeout.ms': 50 } });
+    alone.controller.disconnect();
+    await expect(alone.node.start()).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
+    await alone.stop();
   });
 
   it('a broker can be stopped during startup', async () => {
-    broker = new TestBroker();
-    broker.controller.stop();
-    const starting = broker.role.start(BOUND);
+    broker = await TestBroker.create();
+    broker.controller.disconnect();
+    const starting = broker.node.start();
     await broker.role.stop(100);
     await expect(starting).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
   });
@@ -75,8 +85,8 @@ describe('broker startup', () => {
   it('a broker rejects a log directory that belongs to another node', async () => {
     broker = await TestBroker.start();
     await broker.role.stop(100);
-    const other = new TestBroker({ disks: broker.disks, config: { 'node.id': 2 } });
-    await expect(other.role.start(BOUND)).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
+    const other = await TestBroker.create({ disks: broker.disks, config: { 'node.id': 2 } });
+    await expect(other.node.start()).rejects.toMatchObject({ errorName: 'INCONSISTENT_CLUSTER_ID' });
     await other.stop();
   });
 });
@@ -87,27 +97,28 @@ describe('a running broker', () => {
   });
 
   it('a broker registers again when the controller has lost its registration', async () => {
-    const first = broker.controller.registrations.get(1)?.epoch ?? 0;
-    broker.controller.registrations.set(1, { epoch: -1, fenced: true });
-    await until(() => (broker.controller.registrations.get(1)?.epoch ?? 0) > first, 'it registers again');
-    await until(() => broker.controller.registrations.get(1)?.fenced === false, 'it is unfenced again');
+    const first = registration()?.epoch ?? 0;
+    await broker.controller.write({ $case: 'unregisterBroker', unregisterBroker: { brokerId: 1, brokerEpoch: first } });
+    await until(() => (registration()?.epoch ?? 0) > first, 'it registers again');
+    await until(() => registration()?.fenced === false, 'it is unfenced again');
   });
 
   it('a broker keeps serving while the controller is unavailable, and resumes heartbeats afterwards', async () => {
     await broker.topic('orders');
-    broker.controller.heartbeatError = new BarnabasError('NOT_CONTROLLER', 'elections');
+    broker.controller.disconnect();
     const { results } = await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     expect(results[0]?.error).toBeUndefined();
-    const before = broker.controller.heartbeats.length;
-    broker.controller.heartbeatError = undefined;
-    await until(() => broker.controller.heartbeats.length > before, 'it heartbeats');
-    expect(broker.controller.heartbeats.at(-1)).toMatchObject({ brokerId: 1, wantFence: false, wantShutDown: false });
+    const heartbeats = broker.controller.record(CONTROLLER, 'brokerHeartbeat');
+    broker.controller.connect();
+    await until(() => heartbeats.length > 0, 'it heartbeats');
+    expect(heartbeats.at(-1)).toMatchObject({ brokerId: 1, wantFence: false, wantShutDown: false });
   });
 
   it('a broker fails and stops serving when an invariant is violated', async () => {
     const topicId = await broker.topic('orders');
-    // The leader is not in the ISR, which a real controller would never write.
-    broker.controller.changePartition(topicId, 0, { isr: [2] });
+    // The leader is not in the ISR, which the controller never decides.
+    const partitionChange = internal.PartitionChangeRecord.create({ topicId, partition: 0, isr: { ids: [2] } });
+    await broker.controller.commit({ $case: 'partitionChange', partitionChange });
     await expect(broker.role.failed).rejects.toThrow('P3');
     await expect(broker.log.listOffsets(v1.ListOffsetsRequest.create({}))).rejects.toMatchObject({
       errorName: 'BROKER_NOT_AVAILABLE',
@@ -117,10 +128,9 @@ describe('a running broker', () => {
   it('reports leader, under-replicated and under-min-ISR partition counts as metrics', async () => {
     await broker.topic('orders', 1, { 'min.insync.replicas': '2' });
     const led = { leader: 1, replicas: [1, 2], isr: [1] };
-    broker.controller.createTopic('thin', [led, led]);
-    broker.controller.setConfig('thin', 'min.insync.replicas', '2');
-    broker.controller.createTopic('followed', [{ leader: 2, replicas: [2, 1], isr: [2] }]);
-    await broker.caughtUp();
+    await broker.controller.createTopic('thin', [led, led]);
+    await broker.controller.setConfig('thin', 'min.insync.replicas', '2');
+    await broker.controller.createTopic('followed', [{ leader: 2, replicas: [2, 1], isr: [2] }]);
     const sample = (name: string) => broker.metrics.sample(`barnabas_${name}`);
     expect([sample('partitions'), sample('leader_partitions')]).toEqual([4, 3]);
     // min.insync.replicas is capped at the replication factor, so "orders" is not under its minimum.
@@ -132,18 +142,21 @@ describe('a running broker', () => {
 describe('broker shutdown', () => {
   it('a broker that is stopping requests a controlled shutdown, and waits for it no longer than the grace period', async () => {
     broker = await TestBroker.start();
+    const heartbeats = broker.controller.record(CONTROLLER, 'brokerHeartbeat');
     await broker.role.stop(10_000);
-    expect(broker.controller.heartbeats.at(-1)).toMatchObject({ wantShutDown: true });
+    expect(heartbeats.at(-1)).toMatchObject({ wantShutDown: true });
     const other = await TestBroker.start();
-    other.controller.mayLeave = false;
+    preventLeaving(other);
+    const ofOther = other.controller.record(CONTROLLER, 'brokerHeartbeat');
     const startedAt = Date.now();
-    await other.stop(100);
+    await other.role.stop(100);
     expect(Date.now() - startedAt).toBeLessThan(5_000);
-    expect(other.controller.heartbeats.filter(({ wantShutDown }) => wantShutDown).length).toBeGreaterThan(0);
+    expect(ofOther.filter(({ wantShutDown }) => wantShutDown).length).toBeGreaterThan(0);
+    await other.stop();
   });
 
   it('a broker completes accepted produce requests during shutdown, and rejects later ones', async () => {
-    broker = await TestBroker.start();
+    broker = await TestBroker.start({ config: KEEPS_LEADERSHIPS });
     await broker.topic('orders');
     const request = () => broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
     const taken = Array.from({ length: 5 }, request);
@@ -156,7 +169,7 @@ describe('broker shutdown', () => {
   });
 
   it('a broker closes client streams on shutdown, after responding to their pending requests', async () => {
-    broker = await TestBroker.start();
+    broker = await TestBroker.start({ config: KEEPS_LEADERSHIPS });
     await broker.topic('orders');
     const produced = new RecordedStream(broker.log.produceStream());
     const idle = new RecordedStream(broker.log.produceStream());
@@ -186,10 +199,9 @@ describe('broker shutdown', () => {
   });
 
   it('a broker aborts a stream with pending requests when the shutdown grace period expires', async () => {
-    broker = await TestBroker.start();
+    broker = await TestBroker.start({ config: { ...WITHOUT_JOURNAL, ...KEEPS_LEADERSHIPS } });
     const topicId = await broker.topic('orders', 1);
     await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
-    broker.controller.mayLeave = false;
     const release = broker.store(topicId).stallWrites();
     const produced = new RecordedStream(broker.log.produceStream());
     produced.stream.write({
@@ -207,50 +219,40 @@ describe('broker shutdown', () => {
 
 describe('partition logs', () => {
   it('a broker deletes the logs of topics that were deleted while the broker was down, and keeps the others', async () => {
-    const disks = new MemoryStoreFactory();
-    broker = await TestBroker.start({ disks });
+    broker = await TestBroker.start();
     const deleted = await broker.topic('gone');
     const kept = await broker.topic('kept');
     for (const topic of ['gone', 'kept']) {
       await broker.log.produce(produceRequest([recordsEntry(topic, ['a'])]));
     }
-    const records = broker.controller.records.slice(1).flatMap(({ record }) => record ?? []);
-    await broker.stop();
-    broker = new TestBroker({ disks });
-    broker.controller.append(...records, { $case: 'removeTopic', removeTopic: { topicId: deleted } });
-    await broker.role.start(BOUND);
+    await broker.node.stop();
+    await broker.controller.deleteTopic(deleted);
+    broker = await broker.restart();
     await broker.log.produce(produceRequest([recordsEntry('kept', ['b'])]));
     const logs = await broker.logs?.storedLogs();
     expect(logs?.map(({ topicId }) => topicId)).toEqual([kept]);
   });
 
   it('a broker reports a clean shutdown to the controller at the next registration', async () => {
-    const disks = new MemoryStoreFactory();
-    broker = await TestBroker.start({ disks });
+    broker = await TestBroker.create();
+    const requests = broker.controller.record(CONTROLLER, 'registerBroker');
+    await broker.node.start();
     await broker.topic('orders');
     await broker.log.produce(produceRequest([recordsEntry('orders', ['a'])]));
-    const epoch = broker.controller.registrations.get(1)?.epoch;
-    await broker.stop();
-    const epochs = [broker.controller.registerRequests[0]?.previousBrokerEpoch];
-    broker = await TestBroker.start({ disks });
-    epochs.push(broker.controller.registerRequests[0]?.previousBrokerEpoch);
-    expect(epochs).toEqual([-1, epoch]);
+    const epoch = registration()?.epoch;
+    broker = await broker.restart();
+    expect(requests.map(({ previousBrokerEpoch }) => previousBrokerEpoch)).toEqual([-1, epoch]);
   });
 
   it('a broker applies retention to a log that no client has used since startup', async () => {
-    const disks = new MemoryStoreFactory();
-    broker = await TestBroker.start({ disks });
+    broker = await TestBroker.start();
     await broker.topic('old', 1, { 'retention.ms': '1000', 'segment.ms': '1' });
     const records = [v1.Record.create({ value: Buffer.from('a'), timestampMs: 1000 })];
     const payload = { $case: 'records' as const, records: { records } };
     for (let count = 0; count < 3; count++) {
       await broker.log.produce(produceRequest([{ topic: 'old', partition: 0, payload }]));
     }
-    const metadata = broker.controller.records.slice(1).flatMap(({ record }) => record ?? []);
-    await broker.stop();
-    broker = new TestBroker({ disks, config: { 'log.retention.check.interval.ms': 10 } });
-    broker.controller.append(...metadata);
-    await broker.role.start(BOUND);
+    broker = await broker.restart({ config: { 'log.retention.check.interval.ms': 10 } });
     await until(() => (broker.logs?.logs()[0]?.logStartOffset ?? 0) > 0, 'retention has dropped records');
     const spec = { $case: 'earliest' as const, earliest: true };
     const request = v1.ListOffsetsRequest.create({ entries: [{ topic: 'old', partition: 0, spec }] });
@@ -258,9 +260,8 @@ describe('partition logs', () => {
   });
 
   it('keeps the last record of each key in a compacted topic, and consumers skip the gaps', async () => {
-    const disks = new MemoryStoreFactory();
     const config = { 'log.cleaner.backoff.ms': 10, 'log.cleaner.io.max.bytes.per.second': 1_000_000 };
-    broker = await TestBroker.start({ disks, config });
+    broker = await TestBroker.start({ config });
     const compacted = { 'cleanup.policy': 'compact', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0' };
     await broker.topic('table', 1, compacted);
     for (let count = 0; count < 10; count++) {
@@ -293,8 +294,7 @@ describe('partition logs', () => {
     broker = await TestBroker.start();
     const first = await broker.topic('again');
     await broker.log.produce(produceRequest([recordsEntry('again', ['a', 'b'])]));
-    broker.controller.deleteTopic(first);
-    await broker.caughtUp();
+    await broker.controller.deleteTopic(first);
     const missing = await broker.log.produce(produceRequest([recordsEntry('again', ['c'])]));
     expect(errorCodeOf(missing.results[0]?.error)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     await broker.topic('again');
@@ -306,8 +306,8 @@ describe('partition logs', () => {
 describe('broker configuration', () => {
   const minimal = { 'node.id': 1, 'log.dir': 'x', 'controller.quorum.voters': `1@${BROKER_ADDRESS}` };
 
-  it('the broker configuration uses Kafka’s defaults, except that flush.messages is 1', () => {
-    broker = new TestBroker();
+  it('the broker configuration uses Kafka’s defaults, except that flush.messages is 1', async () => {
+    broker = await TestBroker.create();
     expect(brokerConfig.parse(minimal)).toMatchObject({
       'message.max.bytes': 1_048_588,
       'log.retention.ms': 604_800_000,

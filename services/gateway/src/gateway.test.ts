@@ -1,4 +1,4 @@
-import { BarnabasError, ERRORS, v1 } from '@barnabas/protocol';
+import { BarnabasError, ERRORS, internal, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { createConnector, LocalNetwork, service } from '@barnabas/rpc';
 import { silentLogger, VirtualTime } from '@barnabas/common';
@@ -29,8 +29,8 @@ const http = async (path: string): Promise<[number, string]> => {
 };
 
 test('a gateway serves metadata, admin and configuration requests as a broker does', async () => {
-  cluster = await new TestCluster().start(2);
-  cluster.controller.createTopic('clicks', [1, 2]);
+  cluster = await TestCluster.start({ own: { brokers: 2 } });
+  await cluster.controller.createTopic('clicks', [1, 2]);
   const metadata = await cluster.metadata.getMetadata({
     topics: [],
     allowAutoTopicCreation: false,
@@ -44,18 +44,18 @@ test('a gateway serves metadata, admin and configuration requests as a broker do
     validateOnly: false,
     timeoutMs: 0,
   });
-  expect(cluster.controller.adminRequests).toEqual(['create new']);
+  expect(cluster.controller.image.topics.named('new')).toBeDefined();
   const { results } = await cluster.admin.describeConfigs({
     resources: [{ type: v1.ConfigResourceType.BROKER, name: '2' }],
-    keys: [],
+    keys: ['node.id'],
   });
   expect(results[0]?.entries).toMatchObject([{ key: 'node.id', value: '2' }]);
 });
 
 test('a gateway routes ListOffsets to each leader, and returns results in request order', async () => {
-  cluster = await new TestCluster().start(2);
-  cluster.controller.createTopic('clicks', [1, 2]);
-  cluster.broker(2).append('clicks', 1, batchOf('a', 'b'));
+  cluster = await TestCluster.start();
+  await cluster.controller.createTopic('clicks', [1, 2]);
+  await cluster.broker(2).append('clicks', 1, batchOf('a', 'b'));
   const latest = (topic: string, partition: number) => ({
     topic,
     partition,
@@ -75,9 +75,9 @@ test('a gateway routes ListOffsets to each leader, and returns results in reques
 });
 
 test('rejects ListOffsets with a leader epoch or topic id that the gateway does not know', async () => {
-  cluster = await new TestCluster().start(1);
-  cluster.controller.createTopic('clicks', [1]);
-  cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
+  cluster = await TestCluster.start();
+  await cluster.controller.createTopic('clicks', [1]);
+  await cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
   const listOffset = async (currentLeaderEpoch: number, topicId?: string) => {
     const spec = { $case: 'atOffset' as const, atOffset: 1 };
     const entries = [{ topic: 'clicks', topicId, partition: 0, spec, currentLeaderEpoch }];
@@ -89,8 +89,8 @@ test('rejects ListOffsets with a leader epoch or topic id that the gateway does 
 });
 
 test('returns LEADER_NOT_AVAILABLE if a partition gets no leader before the caller’s deadline', async () => {
-  cluster = await new TestCluster({}, undefined, new VirtualTime()).start(1);
-  cluster.controller.createTopic('clicks', [-1]);
+  cluster = await TestCluster.start({ time: new VirtualTime() });
+  await cluster.controller.createTopic('clicks', [{ leader: -1, replicas: [1], isr: [1] }]);
   const entries = [{ topic: 'clicks', partition: 0, spec: { $case: 'earliest' as const, earliest: true } }];
   // The gateway responds before the caller's deadline expires.
   const { results } = await cluster.run(cluster.log.listOffsets({ entries, isolationLevel: 0 }, { timeoutMs: 400 }));
@@ -98,9 +98,9 @@ test('returns LEADER_NOT_AVAILABLE if a partition gets no leader before the call
 });
 
 test('a gateway routes DeleteRecords to the partition leaders', async () => {
-  cluster = await new TestCluster().start(2);
-  cluster.controller.createTopic('clicks', [1, 2]);
-  cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
+  cluster = await TestCluster.start();
+  await cluster.controller.createTopic('clicks', [1, 2]);
+  await cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
   const { results } = await cluster.log.deleteRecords({
     entries: [
       { topic: 'clicks', partition: 0, beforeOffset: 1 },
@@ -117,18 +117,19 @@ test('a gateway routes DeleteRecords to the partition leaders', async () => {
 });
 
 test('a gateway gets producer ids from any available broker', async () => {
-  cluster = await new TestCluster().start(2);
+  cluster = await TestCluster.start();
   const first = await cluster.log.initProducerId({});
   const second = await cluster.log.initProducerId({});
   expect(second.producerId).not.toBe(first.producerId);
-  cluster.kill(cluster.broker(1));
-  const third = await cluster.log.initProducerId({});
-  expect(Math.floor(third.producerId / 1000)).toBe(2);
+  cluster.broker(1).node.disconnect();
+  const before = cluster.broker(2).producerIdRequests.length;
+  await cluster.log.initProducerId({});
+  expect(cluster.broker(2).producerIdRequests).toHaveLength(before + 1);
 });
 
 test('a gateway serves health and metrics endpoints once started, and closes its HTTP port on stop', async () => {
-  cluster = new TestCluster();
-  const early = cluster.gateway.start({ host: 'gateway.invalid', port: 7600 });
+  cluster = await TestCluster.create();
+  const early = cluster.startGateway();
   await until(() => cluster.gateway.httpPort !== undefined);
   const [status] = await http('/health/live');
   expect(status).toBe(200);
@@ -143,7 +144,7 @@ test('a gateway serves health and metrics endpoints once started, and closes its
 });
 
 test('a gateway is not ready and rejects requests while no controller responds', async () => {
-  cluster = new TestCluster();
+  cluster = await TestCluster.create();
   const local = new LocalNetwork();
   const environment = {
     clock: systemClock,
@@ -172,23 +173,21 @@ test('a gateway is not ready and rejects requests while no controller responds',
 });
 
 describe('a gateway that has not loaded its metadata', () => {
-  const start = () => cluster.gateway.start({ host: 'gateway.invalid', port: 7600 });
   const channel = () => cluster.connector.channel('gateway.invalid:7600');
-  beforeEach(() => {
-    cluster = new TestCluster({}, undefined, new VirtualTime());
-    cluster.addBroker(1);
-    cluster.controller.createTopic('clicks', [1]);
-    cluster.local.register('gateway.invalid:7600', cluster.gateway.services);
+  beforeEach(async () => {
+    cluster = await TestCluster.create({ time: new VirtualTime() });
+    await cluster.controller.createTopic('clicks', [1]);
   });
 
   test('responds to a routed call from the loaded metadata, and not from the empty image', async () => {
+    const asked = cluster.broker(1).node.record(v1.TransactionServiceDefinition, 'listTransactions');
     const listed = channel()
       .client(v1.TransactionServiceDefinition)
       .listTransactions(v1.ListTransactionsRequest.create());
     await settled();
-    await start();
-    // The fake broker has no transaction coordinator, so its error shows that it was asked.
-    expect((await listed).errors).toHaveLength(1);
+    await cluster.startGateway();
+    expect((await listed).errors).toEqual([]);
+    expect(asked).toHaveLength(1);
   });
 
   test('rejects a routed call before its deadline', async () => {
@@ -210,23 +209,32 @@ describe('a gateway that has not loaded its metadata', () => {
 });
 
 test('a gateway fails to start if its HTTP port is in use', async () => {
-  cluster = await new TestCluster().start(1);
-  const other = new TestCluster({ 'http.port': cluster.gateway.httpPort });
-  await expect(other.gateway.start({ host: 'gateway.invalid', port: 7600 })).rejects.toMatchObject({
+  cluster = await TestCluster.start();
+  const other = await TestCluster.create({ own: { brokers: 0 }, config: { 'http.port': cluster.gateway.httpPort } });
+  await expect(other.startGateway()).rejects.toMatchObject({
     errorName: 'INVALID_CONFIG',
   });
   await other.close();
 });
 
 test('a gateway fails if its controllers report a different cluster id', async () => {
-  cluster = await new TestCluster().start(1);
-  cluster.controller.write({ $case: 'clusterId', clusterId: { clusterId: 'another' } });
+  cluster = await TestCluster.start({ own: { brokers: 0 } });
+  cluster.controller.intercept(internal.ControllerServiceDefinition, () => ({
+    followMetadata: ({ fromOffset: baseOffset }, stream) => {
+      const records = [{ record: { $case: 'clusterId' as const, clusterId: { clusterId: 'another' } } }];
+      const part = { $case: 'records' as const, records: { baseOffset, records, endOffset: baseOffset + 1, term: 1 } };
+      stream.handle({ onMessage() {}, onClose() {} });
+      stream.write({ clusterId: CLUSTER_ID, leaderId: 0, voters: [], part });
+    },
+  }));
+  cluster.controller.disconnect();
+  cluster.controller.connect();
   await expect(cluster.gateway.failed).rejects.toBeInstanceOf(Error);
 });
 
 test('a gateway counts successful and failed produce entries, without labels for unknown topics', async () => {
-  cluster = await new TestCluster().start(1);
-  cluster.controller.createTopic('clicks', [1]);
+  cluster = await TestCluster.start();
+  await cluster.controller.createTopic('clicks', [1]);
   await cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x')), batchEntry('made-up', 0, batchOf('x'))));
   await settled();
   const page = await cluster.metrics.expose();
@@ -243,8 +251,8 @@ test('a gateway keeps serving produce requests when a front end fails', async ()
     services: [service(v1.SqlServiceDefinition, { execute }, onFault)],
     stop: () => Promise.reject(new Error('it does not end')),
   });
-  cluster = await new TestCluster({}, [failing]).start(1);
-  cluster.controller.createTopic('clicks', [1]);
+  cluster = await TestCluster.start({ edges: [failing] });
+  await cluster.controller.createTopic('clicks', [1]);
   const channel = cluster.connector.channel('gateway.invalid:7600');
   const closed = new Promise<unknown>((onClose) => {
     channel

@@ -116,8 +116,7 @@ describe('Consume', () => {
 
   it('Consume fails for an invalid request, or a partition that this broker cannot serve', async () => {
     await broker.topic('orders');
-    const elsewhere = broker.controller.createTopic('elsewhere', [{ leader: 1 }, { leader: 2 }]);
-    await broker.caughtUp();
+    const elsewhere = await broker.controller.createTopic('elsewhere', [{ leader: 1 }, { leader: 2 }]);
     const failure = async (change: Partial<v1.ConsumeRequest>) => (await consume(change).end())?.errorName;
     expect(await failure({ topic: 'missing' })).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     expect(await failure({ topic: '..' })).toBe('INVALID_TOPIC_EXCEPTION');
@@ -129,23 +128,21 @@ describe('Consume', () => {
     expect(await failure({ start: { position: { $case: 'timestampMs', timestampMs: -5 } } })).toBe('INVALID_REQUEST');
     const led = consume({ topic: 'elsewhere', partitions: [0] });
     await broker.log.listOffsets(v1.ListOffsetsRequest.create({}));
-    broker.controller.changePartition(elsewhere, 0, { leader: -1 });
+    await broker.controller.changePartition(elsewhere, 0, { leader: -1 });
     expect((await led.end())?.errorName).toBe('LEADER_NOT_AVAILABLE');
   });
 
   it('Consume delivers the available partitions, and reports a partition that has no leader', async () => {
-    const topicId = broker.controller.createTopic('orders', [{ leader: 1 }, { leader: 1 }]);
-    await broker.caughtUp();
+    const topicId = await broker.controller.createTopic('orders', [{ leader: 1 }, { leader: 1 }]);
     await produce(['a'], 0);
     await produce(['b'], 1);
-    broker.controller.changePartition(topicId, 1, { leader: -1 });
-    await broker.caughtUp();
+    await broker.controller.changePartition(topicId, 1, { leader: -1 });
     const consumed = consume({ start: EARLIEST });
     const named = () => consumed.messages.flatMap(({ partitions }) => partitions);
     await consumed.until(() => recordsOf(consumed).length === 1 && named().length === 1);
     expect(valuesOf(consumed)).toEqual(['a']);
     expect(named()).toMatchObject([{ partition: 1, error: { code: ERRORS.LEADER_NOT_AVAILABLE.code } }]);
-    broker.controller.changePartition(topicId, 1, { leader: 1 });
+    await broker.controller.changePartition(topicId, 1, { leader: 1 });
     await consumed.until(() => recordsOf(consumed).length === 2);
     expect(valuesOf(consumed, 1)).toEqual(['b']);
     consumed.stream.cancel();

@@ -13,7 +13,7 @@ import {
   subscribe,
   unsubscribe,
 } from '../test-kit/requests.js';
-import { TestBroker } from '../test-kit/test-broker.js';
+import { TestBroker, WITHOUT_JOURNAL } from '../test-kit/test-broker.js';
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -21,7 +21,7 @@ const MiB = 1024 * KiB;
 let broker: TestBroker;
 
 beforeEach(async () => {
-  broker = await TestBroker.start();
+  broker = await TestBroker.start({ config: WITHOUT_JOURNAL });
 });
 afterEach(() => broker.stop());
 
@@ -260,8 +260,7 @@ describe('the end of a fetch subscription', () => {
   beforeEach(() => broker.topic('orders'));
 
   it('Fetch ends a subscription at once if it is invalid or this broker does not serve the partition', async () => {
-    broker.controller.createTopic('elsewhere', [{ leader: 2 }, { leader: -1, replicas: [2], isr: [2] }]);
-    await broker.caughtUp();
+    await broker.controller.createTopic('elsewhere', [{ leader: 2 }, { leader: -1, replicas: [2], isr: [2] }]);
     const rejected: [Partial<v1.FetchSubscribe>, string][] = [
       [{ topic: 'missing' }, 'UNKNOWN_TOPIC_OR_PARTITION'],
       [{ topic: 'no/slashes' }, 'INVALID_TOPIC_EXCEPTION'],
@@ -289,12 +288,11 @@ describe('the end of a fetch subscription', () => {
     const topicId = await broker.topic('moving');
     const fetched = send(open(), subscribe({ topic: 'moving' }));
     await fetched.find(() => true);
-    broker.controller.changePartition(topicId, 0, { leader: 1 });
-    await broker.caughtUp();
+    await broker.controller.changePartition(topicId, 0, { leader: 1 });
     expect(fetched.messages).toHaveLength(1);
     send(fetched, subscribe({ subscriptionId: 2, topic: 'moving', leaderEpoch: 0 }));
     expect(await endOf(fetched, 2)).toBe('FENCED_LEADER_EPOCH');
-    broker.controller.changePartition(topicId, 0, { leader: -1 });
+    await broker.controller.changePartition(topicId, 0, { leader: -1 });
     expect(await endOf(fetched)).toBe('LEADER_NOT_AVAILABLE');
     fetched.stream.cancel();
   });
@@ -302,8 +300,7 @@ describe('the end of a fetch subscription', () => {
   it('Fetch ends a subscription with the diverging offset if the log differs from what the client has read', async () => {
     const topicId = await broker.topic('parted');
     await produce('parted', [batchOf(['a', 'b'])]);
-    broker.controller.changePartition(topicId, 0, { leader: 1 });
-    await broker.caughtUp();
+    await broker.controller.changePartition(topicId, 0, { leader: 1 });
     await produce('parted', [batchOf(['c'])]);
     const fetched = open();
     const subscribeAt = (subscriptionId: number, offset: number, lastFetchedEpoch: number) =>
@@ -319,8 +316,7 @@ describe('the end of a fetch subscription', () => {
     expect(diverged.error?.code).toBe(v1.ErrorCode.OFFSET_OUT_OF_RANGE);
     expect(diverged.diverging).toEqual({ leaderEpoch: 0, endOffset: 2 });
     // The client read in an epoch that has started on this broker, but has no records in this log.
-    broker.controller.changePartition(topicId, 0, { leader: 1 });
-    await broker.caughtUp();
+    await broker.controller.changePartition(topicId, 0, { leader: 1 });
     const later = open();
     send(later, subscribe({ subscriptionId: 5, topic: 'parted', offset: 3, lastFetchedEpoch: 2 }));
     expect((await later.find(({ subscriptionId, ended }) => subscriptionId === 5 && ended)).diverging).toEqual({
@@ -341,8 +337,7 @@ describe('the end of a fetch subscription', () => {
   });
 
   it('a lagging follower returns OFFSET_NOT_AVAILABLE, not a divergence', async () => {
-    broker.controller.createTopic('followed', [{ leader: 2, replicas: [1, 2], isr: [2] }]);
-    await broker.caughtUp();
+    await broker.controller.createTopic('followed', [{ leader: 2, replicas: [1, 2], isr: [2] }]);
     const change = { subscriptionId: 1, topic: 'followed', offset: 3, lastFetchedEpoch: 0, rack: 'r1' };
     const fetched = send(open(), subscribe(change));
     const endMessage = await fetched.find((message) => message.ended);
@@ -355,7 +350,7 @@ describe('the end of a fetch subscription', () => {
     await produce('passing', [batchOf(['a'])]);
     const fetched = send(open(), subscribe({ topic: 'passing' }), credit(MiB));
     await fetched.find(hasReached(1));
-    broker.controller.deleteTopic(topicId);
+    await broker.controller.deleteTopic(topicId);
     expect(await endOf(fetched)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     await broker.topic('passing');
     await produce('passing', [batchOf(['new'])]);

@@ -1,21 +1,25 @@
 /** The unary RPCs of GroupService on one broker, with in-memory disks and the in-process network. */
 import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
-import { BarnabasError, CONSUMER_OFFSETS_TOPIC, coordinatorPartition, v1 } from '@barnabas/protocol';
+import { BarnabasError, CONSUMER_OFFSETS_TOPIC, coordinatorPartition, internal, v1 } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
 import { batchEntry, batchOf, errorCodeOf, produceRequest } from '../test-kit/requests.js';
-import { TestBroker } from '../test-kit/test-broker.js';
+import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
 import type { TestBrokerOptions } from '../test-kit/test-broker.js';
 import { WireMember, committed, settle } from './test-kit/wire-member.js';
 
 const FEW_OFFSET_PARTITIONS = { 'offsets.topic.num.partitions': 3 };
 
+const CONTROLLER = internal.ControllerServiceDefinition;
+
 let broker: TestBroker;
+let creations: internal.CreateInternalTopicRequest[];
 afterEach(() => broker.stop());
 
 async function start(options: TestBrokerOptions = {}, partitions = 4): Promise<void> {
   broker = await TestBroker.start({ ...options, config: { ...FEW_OFFSET_PARTITIONS, ...options.config } });
   await broker.topic('orders', partitions);
+  creations = broker.controller.record(CONTROLLER, 'createInternalTopic');
 }
 
 /** Waits until the group's coordinator has loaded. */
@@ -36,7 +40,7 @@ test('the first heartbeat creates __consumer_offsets, then members share partiti
   await start();
   const firstMember = member('g', 'one');
   expect(errorCodeOf((await firstMember.heartbeat()).error)).toBe('COORDINATOR_LOAD_IN_PROGRESS');
-  expect(broker.controller.internalTopicRequests).toMatchObject([
+  expect(creations).toMatchObject([
     {
       name: CONSUMER_OFFSETS_TOPIC,
       partitions: 3,
@@ -63,7 +67,7 @@ test('the first heartbeat creates __consumer_offsets, then members share partiti
   ).toEqual(['STALE_MEMBER_EPOCH', 'STALE_MEMBER_EPOCH']);
   const [a = -1, b = -1] = firstMember.partitions;
   expect(await committed(broker.groups, 'g')).toEqual({ [a]: 5, [b]: 5 });
-  expect(broker.controller.internalTopicRequests).toHaveLength(1);
+  expect(creations).toHaveLength(1);
 });
 
 test('committed offsets and group members survive a broker restart', async () => {
@@ -72,12 +76,7 @@ test('committed offsets and group members survive a broker restart', async () =>
   const firstMember = member('g', 'one');
   await firstMember.heartbeat();
   await firstMember.commit(7);
-  const { disks, controller } = broker;
-  const records = [...controller.records];
-  await broker.stop();
-  broker = new TestBroker({ disks, config: FEW_OFFSET_PARTITIONS });
-  broker.controller.append(...records.slice(1).flatMap(({ record }) => (record === undefined ? [] : [record])));
-  await broker.role.start({ host: '127.0.0.1', port: 2 });
+  broker = await broker.restart({ config: FEW_OFFSET_PARTITIONS });
   await ready('g');
   expect(await committed(broker.groups, 'g')).toEqual({ 0: 7, 1: 7, 2: 7, 3: 7 });
   expect(await firstMember.heartbeat()).toMatchObject({ memberEpoch: 1, error: undefined });
@@ -97,22 +96,27 @@ test('clients cannot write to __consumer_offsets or delete its records', async (
 describe('creation of __consumer_offsets', () => {
   test('concurrent requests share one creation of __consumer_offsets, which is retried after a failure', async () => {
     await start();
-    broker.controller.internalTopicErrors.push(new BarnabasError('INVALID_REPLICATION_FACTOR', 'no broker serves'));
+    broker.controller.rejectNext(
+      CONTROLLER,
+      'createInternalTopic',
+      new BarnabasError('INVALID_REPLICATION_FACTOR', 'no broker serves'),
+    );
+    creations = broker.controller.record(CONTROLLER, 'createInternalTopic');
     const find = () => broker.groups.findCoordinator({ groupIds: ['g'] });
     const names = (await Promise.all([find(), find(), find()])).map(({ coordinators }) =>
       errorCodeOf(coordinators[0]?.error),
     );
     expect(names).toEqual(['COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE']);
-    expect(broker.controller.internalTopicRequests).toHaveLength(1);
+    expect(creations).toHaveLength(1);
     const found = await Promise.all([find(), find(), find()]);
     expect(found.map(({ coordinators }) => coordinators[0]?.brokerId)).toEqual([1, 1, 1]);
-    expect(broker.controller.internalTopicRequests).toHaveLength(2);
+    expect(creations).toHaveLength(2);
   });
 
   test('ListGroups does not create the offsets topic', async () => {
     await start();
     expect(await broker.groups.listGroups({ states: [] })).toEqual({ groups: [], errors: [] });
-    expect(broker.controller.internalTopicRequests).toEqual([]);
+    expect(creations).toEqual([]);
   });
 
   test('creating __consumer_offsets logs no replication factor warning in a single-broker cluster', async () => {
@@ -273,7 +277,7 @@ test('rejects invalid group requests with the matching error code', async () => 
     errorCodeOf((await groups.consumerGroupHeartbeat(member('g', 'one').request(change))).error);
   expect(await heartbeatError({ groupId: '' })).toBe('INVALID_GROUP_ID');
   expect(await heartbeatError({ maxWaitMs: -1 })).toBe('INVALID_REQUEST');
-  expect(broker.controller.internalTopicRequests).toEqual([]);
+  expect(creations).toEqual([]);
   await ready('g');
   expect(await heartbeatError({ memberId: '' })).toBe('INVALID_REQUEST');
   expect(await heartbeatError({ assignor: 'best' })).toBe('UNSUPPORTED_ASSIGNOR');
@@ -311,7 +315,7 @@ test('FindCoordinator creates the offsets topic and returns the leader of the gr
     [-1, -1, 'INVALID_GROUP_ID'],
     [1, coordinatorPartition('other', 3), undefined],
   ]);
-  expect(coordinators[0]?.address).toBe('127.0.0.1:2');
+  expect(coordinators[0]?.address).toBe(BROKER_ADDRESS);
 });
 
 test('a heartbeat waits until the member’s assignment changes', async () => {

@@ -1,12 +1,12 @@
-import { v1 } from '@barnabas/protocol';
+import { internal, v1 } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
 import { errorCodeOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
-import { TestBroker } from '../test-kit/test-broker.js';
+import { TestBroker, WITHOUT_JOURNAL } from '../test-kit/test-broker.js';
 
 let broker: TestBroker;
 
 beforeEach(async () => {
-  broker = await TestBroker.start();
+  broker = await TestBroker.start({ config: WITHOUT_JOURNAL });
   await broker.topic('orders');
 });
 afterEach(() => broker.stop());
@@ -152,10 +152,19 @@ describe('DeleteRecords', () => {
 
 describe('InitProducerId', () => {
   it('InitProducerId allocates producer ids from a block, and requests another block when it is used up', async () => {
+    const firstIds: number[] = [];
+    broker.controller.intercept(internal.ControllerServiceDefinition, (next) => ({
+      allocateProducerIds: async (...call) => {
+        const block = await next.allocateProducerIds(...call);
+        firstIds.push(block.firstProducerId);
+        return { ...block, count: 2 };
+      },
+    }));
     const responses = await Promise.all(Array.from({ length: 5 }, () => broker.log.initProducerId({})));
-    expect(responses.map(({ producerId }) => producerId).sort()).toEqual([0, 1, 2, 3, 4]);
+    const allocated = firstIds.flatMap((first) => [first, first + 1]).slice(0, 5);
+    expect(new Set(responses.map(({ producerId }) => producerId))).toEqual(new Set(allocated));
     expect(responses.every(({ producerEpoch }) => producerEpoch === 0)).toBe(true);
-    expect(broker.controller.producerIdBlocks).toBe(3);
+    expect(firstIds).toHaveLength(3);
   });
 });
 
@@ -184,15 +193,13 @@ describe('DescribeConfigs', () => {
   it('applies a dynamic topic or broker configuration change at once', async () => {
     const large = produceRequest([recordsEntry('orders', ['x'.repeat(500)])]);
     expect((await broker.log.produce(large)).results[0]?.error).toBeUndefined();
-    broker.controller.setConfig('orders', 'max.message.bytes', '400');
-    await broker.caughtUp();
+    await broker.controller.setConfig('orders', 'max.message.bytes', '400');
     expect(errorCodeOf((await broker.log.produce(large)).results[0]?.error)).toBe('MESSAGE_TOO_LARGE');
-    broker.controller.setBrokerConfig('1', 'message.max.bytes', '50');
+    await broker.controller.setBrokerConfig('1', 'message.max.bytes', '50');
     await broker.topic('other');
     const small = produceRequest([recordsEntry('other', ['x'])]);
     expect(errorCodeOf((await broker.log.produce(small)).results[0]?.error)).toBe('MESSAGE_TOO_LARGE');
-    broker.controller.setBrokerConfig('1', 'message.max.bytes', '5000');
-    await broker.caughtUp();
+    await broker.controller.setBrokerConfig('1', 'message.max.bytes', '5000');
     expect((await broker.log.produce(small)).results[0]?.error).toBeUndefined();
   });
 });

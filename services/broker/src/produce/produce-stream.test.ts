@@ -69,8 +69,7 @@ describe('ProduceStream', () => {
   });
 
   it('with answer_early, ProduceStream responds to completed entries while other entries wait for replicas', async () => {
-    broker.controller.createTopic('waiting', [{ leader: 1, replicas: [1, 2], isr: [1, 2] }]);
-    await broker.caughtUp();
+    await broker.controller.createTopic('waiting', [{ leader: 1, replicas: [1, 2], isr: [1, 2] }]);
     const responses = open();
     const request = produceRequest([recordsEntry('waiting', ['a']), recordsEntry('orders', ['b'])]);
     responses.stream.write({ correlationId: 1, request, answerEarly: true });

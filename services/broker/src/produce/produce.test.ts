@@ -1,12 +1,12 @@
 import { setProducerState, v1 } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
-import { TestBroker } from '../test-kit/test-broker.js';
+import { TestBroker, WITHOUT_JOURNAL } from '../test-kit/test-broker.js';
 import { batchEntry, batchOf, errorCodeOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
 
 let broker: TestBroker;
 
 beforeEach(async () => {
-  broker = await TestBroker.start();
+  broker = await TestBroker.start({ config: WITHOUT_JOURNAL });
 });
 afterEach(() => broker.stop());
 
@@ -227,8 +227,7 @@ describe('Produce entry validation', () => {
   });
 
   it('Produce rejects an entry for a partition that has another leader or none', async () => {
-    broker.controller.createTopic('elsewhere', [{ leader: 2 }, { leader: -1, replicas: [2], isr: [2] }]);
-    await broker.caughtUp();
+    await broker.controller.createTopic('elsewhere', [{ leader: 2 }, { leader: -1, replicas: [2], isr: [2] }]);
     const { results } = await broker.log.produce(
       produceRequest([batchEntry('elsewhere', batchOf(['a']), 0), batchEntry('elsewhere', batchOf(['a']), 1)]),
     );
@@ -241,8 +240,7 @@ describe('Produce entry validation', () => {
 
   it('Produce returns UNKNOWN_LEADER_EPOCH for a newer leader epoch before it checks the sequence number', async () => {
     const topicId = await broker.topic('led');
-    broker.controller.changePartition(topicId, 0, { leader: 1 });
-    await broker.caughtUp();
+    await broker.controller.changePartition(topicId, 0, { leader: 1 });
     const epochs = [0, 1, 2].map((currentLeaderEpoch) => {
       const batch = batchOf(['late'], { producerId: 7, producerEpoch: 0, baseSequence: 3 });
       return entryErrorOf({ ...batchEntry('led', batch), currentLeaderEpoch });
@@ -251,9 +249,8 @@ describe('Produce entry validation', () => {
   });
 
   it('rejects acks=all without writing while the ISR is below min.insync.replicas', async () => {
-    broker.controller.createTopic('safe', [{ leader: 1, replicas: [1, 2], isr: [1] }]);
-    broker.controller.setConfig('safe', 'min.insync.replicas', '2');
-    await broker.caughtUp();
+    await broker.controller.createTopic('safe', [{ leader: 1, replicas: [1, 2], isr: [1] }]);
+    await broker.controller.setConfig('safe', 'min.insync.replicas', '2');
     expect(await entryErrorOf(recordsEntry('safe', ['a']))).toBe('NOT_ENOUGH_REPLICAS');
     expect(await endOf('safe')).toBe(0);
     const leader = await broker.log.produce(produceRequest([recordsEntry('safe', ['a'])], v1.Acks.LEADER));
@@ -277,10 +274,7 @@ it('keeps acknowledged records after a machine crash', async () => {
   await broker.topic('orders');
   await broker.log.produce(produceRequest([recordsEntry('orders', ['a', 'b'])]));
   broker.disks.crash();
-  const restarted = new TestBroker({ disks: broker.disks });
-  restarted.controller.append(...broker.controller.records.slice(1).flatMap(({ record }) => record ?? []));
-  await restarted.role.start({ host: '127.0.0.1', port: 2 });
-  const { results } = await restarted.log.produce(produceRequest([recordsEntry('orders', ['c'])]));
+  broker = await broker.restart();
+  const { results } = await broker.log.produce(produceRequest([recordsEntry('orders', ['c'])]));
   expect(results[0]).toMatchObject({ baseOffset: 2, error: undefined });
-  await restarted.stop();
 });

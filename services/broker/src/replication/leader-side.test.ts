@@ -1,24 +1,28 @@
 /** A leader on the in-process network, with a scripted follower. */
 import { VirtualTime } from '@barnabas/common';
-import { BarnabasError, internal } from '@barnabas/protocol';
+import { internal } from '@barnabas/protocol';
+import { CLUSTER_ID } from '../../../../test/support/memory-cluster.js';
 import { until } from '../../../../test/support/until.js';
-import { CLUSTER_ID } from '../test-kit/scripted-controller.js';
 import { RecordedStream, batchEntry, batchOf, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
 import { coalescingLeaderStream, request } from './messages.js';
 import { LeaderSide } from './leader-side.js';
 import type { LeaderSideOptions } from './leader-side.js';
 
+const CONTROLLER = internal.ControllerServiceDefinition;
 const FOLLOWER = 2;
 const FOLLOWER_EPOCH = 1000;
 
 let broker: TestBroker;
 let topicId: string;
+let alterations: internal.AlterPartitionRequest[];
+const proposals = () => alterations.flatMap(({ partitions }) => partitions);
 
 beforeEach(async () => {
   broker = await TestBroker.start({ config: { 'replica.lag.time.max.ms': 60_000 } });
   const { controller } = broker;
-  controller.append({
+  alterations = controller.record(CONTROLLER, 'alterPartition');
+  await controller.write({
     $case: 'registerBroker',
     registerBroker: internal.RegisterBrokerRecord.create({
       brokerId: FOLLOWER,
@@ -27,8 +31,7 @@ beforeEach(async () => {
       fenced: false,
     }),
   });
-  topicId = controller.createTopic('orders', [{ leader: 1, replicas: [1, FOLLOWER], isr: [1] }]);
-  await broker.caughtUp();
+  topicId = await controller.createTopic('orders', [{ leader: 1, replicas: [1, FOLLOWER], isr: [1] }]);
 });
 afterEach(() => broker.stop());
 
@@ -122,7 +125,7 @@ describe('follow requests', () => {
     await produce('a', 'b', 'c');
     const request = { entries: [{ topic: 'orders', partition: 0, beforeOffset: 2 }] };
     // A fenced follower does not hold back the high watermark.
-    broker.controller.append({
+    await broker.controller.write({
       $case: 'brokerRegistrationChange',
       brokerRegistrationChange: {
         brokerId: FOLLOWER,
@@ -131,7 +134,6 @@ describe('follow requests', () => {
         inControlledShutdown: undefined,
       },
     });
-    await broker.caughtUp();
     expect((await broker.log.deleteRecords(request)).results[0]).toMatchObject({ logStartOffset: 2 });
     const follower = await startFollower();
     follower.stream.write(follow({ handle: 1, lastEpoch: 0, logStartOffset: 0, logEndOffset: 1 }));
@@ -158,7 +160,7 @@ describe('follow requests', () => {
     const follower = await startFollower();
     follower.stream.write(follow());
     await positionOf(follower);
-    broker.controller.changePartition(topicId, 0, { leader: 1 });
+    await broker.controller.changePartition(topicId, 0, { leader: 1 });
     expect(await endOf(follower)).toBe('FENCED_LEADER_EPOCH');
     follower.stream.write(follow({ handle: 8, leaderEpoch: 0 }));
     expect(await endOf(follower, 8)).toBe('FENCED_LEADER_EPOCH');
@@ -202,8 +204,9 @@ it('an in-sync partition does not wait for flow-control credit that a lagging pa
   follower.stream.write(credit(1));
   await follower.until(() => batchesOf(follower).length === 1);
   await produce('b');
-  const inSync = broker.controller.createTopic('urgent', [{ leader: 1, replicas: [1, FOLLOWER], isr: [1, FOLLOWER] }]);
-  await broker.caughtUp();
+  const inSync = await broker.controller.createTopic('urgent', [
+    { leader: 1, replicas: [1, FOLLOWER], isr: [1, FOLLOWER] },
+  ]);
   follower.stream.write(follow({ handle: 2, topicId: inSync }));
   await positionOf(follower, 2);
   const produced = broker.log.produce(produceRequest([batchEntry('urgent', batchOf(['now']))]));
@@ -220,14 +223,15 @@ describe('follower acknowledgements', () => {
     follower.stream.write(follow());
     await positionOf(follower);
     follower.stream.write(acknowledge(0));
-    await until(() => broker.controller.proposals.length === 1, 'the follower is proposed');
-    expect(broker.controller.proposals[0]).toMatchObject({
+    await until(() => proposals().length === 1, 'the follower is proposed');
+    expect(proposals()[0]).toMatchObject({
       isr: [
         { brokerId: 1, brokerEpoch: -1 },
         { brokerId: FOLLOWER, brokerEpoch: FOLLOWER_EPOCH },
       ],
     });
-    await broker.caughtUp();
+    await until(() => broker.controller.image.topics.partition(topicId, 0)?.isr.length === 2, 'it is in sync');
+    await broker.controller.applied();
     const produced = broker.log.produce(produceRequest([batchEntry('orders', batchOf(['a']))]));
     follower.stream.write(credit(1000));
     await follower.until(() => batchesOf(follower).length === 1);
@@ -243,18 +247,27 @@ describe('follower acknowledgements', () => {
     await positionOf(follower);
     follower.stream.write(acknowledge(1));
     expect(await follower.end()).toMatchObject({ errorName: 'INVALID_REQUEST' });
-    expect(broker.controller.proposals).toEqual([]);
+    expect(proposals()).toEqual([]);
   });
 
   it('the leader retries a rejected ISR expansion when the follower’s registration changes', async () => {
-    broker.controller.proposalErrors.push(new BarnabasError('INELIGIBLE_REPLICA', 'not now'));
+    // The controller rejects a proposal that names another epoch of the follower.
+    broker.controller.intercept(CONTROLLER, (next) => ({
+      alterPartition: (request, context) => {
+        const partitions = request.partitions.map((entry) => ({
+          ...entry,
+          isr: entry.isr.map((member) => (member.brokerId === FOLLOWER ? { ...member, brokerEpoch: 1 } : member)),
+        }));
+        return next.alterPartition(proposals().length === 0 ? { ...request, partitions } : request, context);
+      },
+    }));
     const follower = await startFollower();
     follower.stream.write(follow());
     await positionOf(follower);
     follower.stream.write(acknowledge(0));
-    await until(() => broker.controller.proposals.length === 1, 'the follower is proposed');
+    await until(() => proposals().length === 1, 'the follower is proposed');
     for (const fenced of [true, false]) {
-      broker.controller.append({
+      await broker.controller.write({
         $case: 'brokerRegistrationChange',
         brokerRegistrationChange: {
           brokerId: FOLLOWER,
@@ -264,7 +277,7 @@ describe('follower acknowledgements', () => {
         },
       });
     }
-    await until(() => broker.controller.proposals.length === 2, 'it is proposed again');
+    await until(() => proposals().length === 2, 'it is proposed again');
   });
 });
 

@@ -1,4 +1,5 @@
 /** Share groups through the RPCs of one broker: delivery, redelivery and dead letters. */
+import { until } from '../../../../test/support/until.js';
 import { MemoryBudget, ReadAheadMemory, silentLogger, VirtualTime } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BatchBuilder, SHARE_GROUP_STATE_TOPIC, v1 } from '@barnabas/protocol';
@@ -116,12 +117,7 @@ test('consumers share a topic’s records, and accepted records stay accepted af
   expect(await other.got(2)).toEqual(['c/1', 'd/1']);
   expect([await firstConsumer.acknowledge(1, ACCEPT), await other.acknowledge(0, ACCEPT)]).toEqual([[], []]);
   expect(await firstConsumer.acknowledge(1, ACCEPT)).toEqual([1]);
-  const { disks, controller } = broker;
-  const records = [...controller.records];
-  await broker.stop();
-  broker = new TestBroker({ disks, config });
-  broker.controller.append(...records.slice(1).flatMap(({ record }) => (record === undefined ? [] : [record])));
-  await broker.role.start({ host: '127.0.0.1', port: 2 });
+  broker = await broker.restart({ config });
   const next = new WireConsumer();
   expect(await next.got(2)).toEqual(['a/1', 'd/1']);
 });
@@ -269,15 +265,14 @@ test('a draining consumer gets no more records, and still acknowledges those tha
 
 /** Sets min.insync.replicas of the share state topic, which has one of its two replicas in sync. */
 async function setStateMinIsr(replicas: number): Promise<void> {
-  broker.controller.setConfig(SHARE_GROUP_STATE_TOPIC, 'min.insync.replicas', String(replicas));
-  await broker.caughtUp();
+  await broker.controller.setConfig(SHARE_GROUP_STATE_TOPIC, 'min.insync.replicas', String(replicas));
 }
 
-const stateTopic = (): string =>
+const stateTopic = (): Promise<string> =>
   broker.controller.createTopic(SHARE_GROUP_STATE_TOPIC, [{ leader: 1, replicas: [1, 2], isr: [1] }]);
 
 test('while the state topic lacks replicas, consumers keep their records and acknowledgements wait', async () => {
-  stateTopic();
+  await stateTopic();
   await send('a', { key: 'k' });
   await send('b', { key: 'k' });
   const firstConsumer = new WireConsumer();
@@ -294,7 +289,7 @@ test('while the state topic lacks replicas, consumers keep their records and ack
 });
 
 test('a share group keeps the locks of a consumer that disconnects while the share state topic lacks replicas', async () => {
-  stateTopic();
+  await stateTopic();
   for (const value of ['done', 'open']) await send(value);
   const disconnected = new WireConsumer();
   await disconnected.got(2);
@@ -302,7 +297,7 @@ test('a share group keeps the locks of a consumer that disconnects while the sha
   await disconnected.acknowledge(1, RENEW);
   await setStateMinIsr(2);
   disconnected.recorded.stream.cancel();
-  while ((await describeShareGroup()).members.length > 0) await broker.caughtUp();
+  await until(async () => (await describeShareGroup()).members.length === 0);
   expect((await describeShareGroup()).partitions[0]).toMatchObject({ inFlight: 2 });
   const next = new WireConsumer();
   await next.recorded.until(() => next.recorded.messages.length > 0);
@@ -349,7 +344,7 @@ test('a share group skips deleted records, and closes consumer streams when the 
   expect(await next.got(1)).toEqual(['d/1']);
   await next.acknowledge(0, ACCEPT);
   expect((await describeShareGroup()).partitions[0]).toMatchObject({ partition: 0, startOffset: 4, depth: 0 });
-  broker.controller.append({ $case: 'removeTopic', removeTopic: { topicId: ordersId } });
+  await broker.controller.deleteTopic(ordersId);
   expect((await next.recorded.end())?.errorName).toBe('UNKNOWN_TOPIC_ID');
   expect((await describeShareGroup()).partitions).toEqual([]);
 });

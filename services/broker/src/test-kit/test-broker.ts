@@ -1,20 +1,19 @@
-/** A broker with in-memory disks and a scripted controller, on the local network. */
-import { SeededRandom, silentLogger } from '@barnabas/common';
+/** The only broker of an in-memory cluster, with clients of its services. */
+import { silentLogger } from '@barnabas/common';
 import type { Logger, MemoryBudget } from '@barnabas/common';
-import { systemClock, systemTimers } from '@barnabas/common/node';
-import { openLogManager } from '@barnabas/log';
 import type { LogManager } from '@barnabas/log';
 import { v1 } from '@barnabas/protocol';
-import { LocalNetwork, createConnector, serve } from '@barnabas/rpc';
+import { serve } from '@barnabas/rpc';
 import type { Connector, Role, RunningServer, ServiceClient } from '@barnabas/rpc';
-import { MemoryStoreFactory } from '@barnabas/store';
-import type { MemoryStore } from '@barnabas/store';
-import { createBroker } from '../broker.js';
-import { brokerConfig } from '../config.js';
+import type { MemoryStore, MemoryStoreFactory } from '@barnabas/store';
+import { brokerAddress, MemoryBroker, MemoryCluster } from '../../../../test/support/memory-cluster.js';
+import type { MemoryController } from '../../../../test/support/memory-cluster.js';
 import { CountedMetrics } from './counted-metrics.js';
-import { CONTROLLER_ADDRESS, ScriptedController } from './scripted-controller.js';
 
-export const BROKER_ADDRESS = '127.0.0.1:2';
+export const BROKER_ADDRESS = brokerAddress(1);
+
+/** Makes each log write to its own store, which a test can then stall or break. */
+export const WITHOUT_JOURNAL = { 'barnabas.log.journal.bytes': 0 };
 
 export interface TestBrokerOptions {
   readonly config?: Readonly<Record<string, unknown>>;
@@ -27,8 +26,8 @@ export interface TestBrokerOptions {
 }
 
 export class TestBroker {
-  readonly network = new LocalNetwork();
-  readonly controller: ScriptedController;
+  readonly node: MemoryBroker;
+  readonly controller: MemoryController;
   readonly connector: Connector;
   readonly disks: MemoryStoreFactory;
   readonly role: Role;
@@ -37,41 +36,22 @@ export class TestBroker {
   readonly metadata: ServiceClient<typeof v1.MetadataServiceDefinition>;
   readonly groups: ServiceClient<typeof v1.GroupServiceDefinition>;
   readonly metrics = new CountedMetrics();
-  logs: LogManager | undefined;
   #server: RunningServer | undefined;
 
-  constructor(options: TestBrokerOptions = {}) {
-    const random = new SeededRandom(1);
-    this.disks = options.disks ?? new MemoryStoreFactory();
-    this.controller = new ScriptedController(this.network, random);
-    this.connector = createConnector({ local: this.network });
-    this.role = createBroker({
-      config: brokerConfig.parse({
-        'node.id': 1,
-        'log.dir': 'logs',
-        'controller.quorum.voters': `1@${CONTROLLER_ADDRESS}`,
-        'broker.heartbeat.interval.ms': 20,
-        'initial.broker.registration.timeout.ms': 5000,
-        ...options.config,
-      }),
-      environment: {
-        clock: systemClock,
-        timers: systemTimers,
-        random,
-        logger: options.logger ?? silentLogger,
-        metrics: this.metrics,
-        memory: options.memory,
-      },
-      connector: this.connector,
-      interBrokerListener: options.interBrokerListener,
-      openLogs: async (logOptions) => {
-        this.logs = await openLogManager({ ...logOptions, factory: this.disks });
-        return this.logs;
-      },
+  private constructor(
+    private readonly cluster: MemoryCluster,
+    { logger = silentLogger, memory, writeHighWaterBytes, ...options }: TestBrokerOptions,
+  ) {
+    this.node = new MemoryBroker(cluster, 1, {
+      ...options,
+      config: { 'broker.heartbeat.interval.ms': 20, 'initial.broker.registration.timeout.ms': 5000, ...options.config },
+      environment: { logger, memory, metrics: this.metrics },
+      ...(writeHighWaterBytes !== undefined && { limits: { writeHighWaterBytes } }),
     });
-    const { writeHighWaterBytes } = options;
-    const limits = writeHighWaterBytes === undefined ? {} : { limits: { writeHighWaterBytes } };
-    this.network.register(BROKER_ADDRESS, this.role.services, limits);
+    this.controller = cluster.controller;
+    this.connector = cluster.connector;
+    this.disks = this.node.disks;
+    this.role = this.node.role;
     const channel = this.connector.channel(BROKER_ADDRESS);
     this.log = channel.client(v1.LogServiceDefinition);
     this.admin = channel.client(v1.AdminServiceDefinition);
@@ -79,10 +59,27 @@ export class TestBroker {
     this.groups = channel.client(v1.GroupServiceDefinition);
   }
 
+  /** Starts only the controller. `node.start()` starts the broker. */
+  static async create(options: TestBrokerOptions = {}): Promise<TestBroker> {
+    return new TestBroker(await MemoryCluster.start(), options);
+  }
+
   static async start(options: TestBrokerOptions = {}): Promise<TestBroker> {
-    const broker = new TestBroker(options);
-    await broker.role.start({ host: '127.0.0.1', port: 2 });
+    const broker = await TestBroker.create(options);
+    await broker.node.start();
     return broker;
+  }
+
+  get logs(): LogManager | undefined {
+    return this.node.logs;
+  }
+
+  /** Stops the broker unless it has stopped, and starts another process on its disks. */
+  async restart(options: TestBrokerOptions = {}): Promise<TestBroker> {
+    await this.node.stop();
+    const next = new TestBroker(this.cluster, { ...options, disks: this.disks });
+    await next.node.start();
+    return next;
   }
 
   /** Serves the same role over gRPC and returns its address. */
@@ -96,25 +93,11 @@ export class TestBroker {
   }
 
   /** Creates a topic led by this broker, and waits until the broker knows. */
-  async topic(name: string, partitions = 1, config: Readonly<Record<string, string>> = {}): Promise<string> {
-    const topicId = this.controller.createTopic(
-      name,
-      Array.from({ length: partitions }, () => ({ leader: 1 })),
-    );
-    for (const [key, value] of Object.entries(config)) this.controller.setConfig(name, key, value);
-    await this.caughtUp();
-    return topicId;
+  topic(name: string, partitions = 1, config: Readonly<Record<string, string>> = {}): Promise<string> {
+    return this.controller.createTopic(name, new Array<number>(partitions).fill(1), config);
   }
 
-  /** Waits until the broker has applied everything that the controller has committed. */
-  async caughtUp(): Promise<void> {
-    for (;;) {
-      const { metadataOffset } = await this.metadata.getMetadata(v1.GetMetadataRequest.create({ brokersOnly: true }));
-      if (metadataOffset >= this.controller.records.length) return;
-    }
-  }
-
-  /** The memory store under a partition's log; its database must be open. */
+  /** The memory store under a partition's log; its database must be open. It needs WITHOUT_JOURNAL. */
   store(topicId: string, partition = 0): MemoryStore {
     for (const location of this.disks.locations()) {
       const isMatch = location.endsWith(`-${partition}.${topicId}`);
@@ -124,11 +107,9 @@ export class TestBroker {
     throw new Error(`no open store of ${topicId}-${partition} among ${this.disks.locations().join(', ')}`);
   }
 
-  async stop(graceMs = 1000): Promise<void> {
-    await this.role.stop(graceMs);
+  /** Stops the whole cluster. */
+  async stop(): Promise<void> {
+    await this.cluster.stop();
     await this.#server?.stop(0);
-    this.network.unregister(BROKER_ADDRESS);
-    this.controller.stop();
-    this.connector.close();
   }
 }

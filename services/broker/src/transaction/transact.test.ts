@@ -10,7 +10,7 @@ beforeEach(async () => {
   broker = await TestBroker.start({
     config: { 'transaction.state.log.num.partitions': 1, 'transaction.two.phase.commit.enable': true },
   });
-  broker.controller.append({ $case: 'featureLevel', featureLevel: { name: TRANSACTION_VERSION, level: 4 } });
+  await broker.controller.setFeatureLevel(TRANSACTION_VERSION, 4);
   await broker.topic('orders');
 });
 afterEach(() => broker.stop());
@@ -102,7 +102,8 @@ describe('a retried Transact call', () => {
     await send(call('c'));
     expect((await send(call('a'))).duplicate).toBe(true);
     expect((await send(call('c'))).duplicate).toBe(true);
-    expect(await transact({ ...BEGIN, ...call('b') }, records('more'), COMMIT)).toBe(true);
+    expect(await transact({ ...BEGIN, ...call('b') }, COMMIT)).toBe(true);
+    expect(await transact({ ...BEGIN, ...call('b') }, records('more'), COMMIT)).toBe('INVALID_REQUEST');
     expect((await send({ ...call('a'), transactionalId: 'other' })).duplicate).toBeUndefined();
     expect((await committed())[0]).toEqual(['a', 'b', 'c', 'a']);
   });

@@ -14,7 +14,7 @@ let transactions: ServiceClient<typeof v1.TransactionServiceDefinition>;
 
 beforeEach(async () => {
   broker = await TestBroker.start({ config: { 'transaction.state.log.num.partitions': 2 } });
-  broker.controller.append({ $case: 'featureLevel', featureLevel: { name: TRANSACTION_VERSION, level: 2 } });
+  await broker.controller.setFeatureLevel(TRANSACTION_VERSION, 2);
   topicId = await broker.topic('orders', 2);
   transactions = broker.connector.channel(BROKER_ADDRESS).client(v1.TransactionServiceDefinition);
 });
@@ -227,8 +227,7 @@ test('a transactional producer’s batch without the transactional flag commits 
   const singleBatch = { isTransactional: false };
   const earlyResult = await new WireProducer('p').init();
   expect(await earlyResult.send('too early', 0, singleBatch)).toBe('UNSUPPORTED_VERSION');
-  broker.controller.append({ $case: 'featureLevel', featureLevel: { name: TRANSACTION_VERSION, level: 4 } });
-  await broker.caughtUp();
+  await broker.controller.setFeatureLevel(TRANSACTION_VERSION, 4);
   const first = await new WireProducer('p').init();
   expect([await first.send('a', 0, singleBatch), await first.send('b', 0, singleBatch)]).toEqual([
     undefined,
@@ -250,8 +249,7 @@ describe('transactions that a partition leader may commit', () => {
   const transactionState = async (): Promise<v1.TransactionState | undefined> =>
     (await transactions.describeTransactions({ transactionalIds: ['p'] })).transactions[0]?.state;
   const setFeatureLevel = async (to: number): Promise<void> => {
-    broker.controller.append({ $case: 'featureLevel', featureLevel: { name: TRANSACTION_VERSION, level: to } });
-    await broker.caughtUp();
+    await broker.controller.setFeatureLevel(TRANSACTION_VERSION, to);
   };
 
   test('committing a transaction at the partition leader requires transaction.version 5', async () => {
@@ -366,8 +364,7 @@ describe('transactions that a partition leader may commit', () => {
 });
 
 test('rejects transactions with UNSUPPORTED_VERSION while transaction.version is 0', async () => {
-  broker.controller.append({ $case: 'featureLevel', featureLevel: { name: TRANSACTION_VERSION, level: 0 } });
-  await broker.caughtUp();
+  await broker.controller.setFeatureLevel(TRANSACTION_VERSION, 0);
   const { error } = await transactions.initTransactions(v1.InitTransactionsRequest.create({ transactionalId: 'p' }));
   expect(errorCodeOf(error)).toBe('UNSUPPORTED_VERSION');
 });

@@ -1,9 +1,11 @@
-import { BarnabasError, decodeRecords, ERRORS, v1 } from '@barnabas/protocol';
+import { decodeRecords, ERRORS, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
+import type { Placement } from '../../../../test/support/memory-cluster.js';
 import { until } from '../../../../test/support/until.js';
 import { batchEntry, batchOf, Inbox, request, settled, TestCluster } from '../test-kit/index.js';
 
 const code = (name: ErrorName) => ERRORS[name].code;
+const REPLICATED = { leader: 1, replicas: [1, 2], isr: [1, 2] };
 const CREDIT = 1_000_000_000;
 
 let cluster: TestCluster;
@@ -11,9 +13,9 @@ afterEach(() => cluster.close());
 
 type FetchInbox = Inbox<v1.FetchResponse, v1.FetchRequest>;
 
-async function twoBrokers(config: Record<string, unknown> = {}): Promise<void> {
-  cluster = await new TestCluster(config).start(2);
-  cluster.controller.createTopic('clicks', [1, 2]);
+async function twoBrokers(config: Record<string, unknown> = {}, first: Placement = { leader: 1 }): Promise<void> {
+  cluster = await TestCluster.start({ config });
+  await cluster.controller.createTopic('clicks', [first, 2]);
 }
 
 function subscribe(inbox: FetchInbox, more: Partial<v1.FetchSubscribe> & { subscriptionId: number }): void {
@@ -58,13 +60,14 @@ describe('a fetch stream', () => {
 
   test('a gateway’s fetch stream sends no batches without credit, and exceeds the credit by at most one message', async () => {
     await twoBrokers();
-    for (let index = 0; index < 20; index += 1) cluster.broker(1).append('clicks', 0, batchOf(Buffer.alloc(1_000)));
+    for (let index = 0; index < 20; index += 1)
+      await cluster.broker(1).append('clicks', 0, batchOf(Buffer.alloc(1_000)));
     const inbox = new Inbox(cluster.log.fetch());
-    subscribe(inbox, { subscriptionId: 1, partition: 0 });
+    const size = batchOf(Buffer.alloc(1_000)).length;
+    subscribe(inbox, { subscriptionId: 1, partition: 0, maxBytes: size });
     await inbox.until(() => inbox.messages.length === 1);
     await settled();
     expect(bytesOf(inbox)).toBe(0);
-    const size = batchOf(Buffer.alloc(1_000)).length;
     credit(inbox, 1);
     await settled();
     expect(bytesOf(inbox)).toBe(size);
@@ -77,16 +80,14 @@ describe('a fetch stream', () => {
   });
 
   test('a gateway’s fetch stream resumes from the same offset on the new leader after a leader change', async () => {
-    await twoBrokers();
-    cluster.broker(1).append('clicks', 0, batchOf('one', 'two'));
+    await twoBrokers({}, REPLICATED);
+    await cluster.broker(1).append('clicks', 0, batchOf('one', 'two'));
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
     credit(inbox, CREDIT);
     await inbox.until(() => valuesOf(inbox, 1).length === 2);
-    cluster.broker(2).append('clicks', 0, batchOf('one', 'two'));
-    cluster.broker(2).append('clicks', 0, batchOf('three'));
-    cluster.controller.moveLeader('clicks', 0, 2);
-    cluster.broker(1).endSubscriptions(new BarnabasError('NOT_LEADER_OR_FOLLOWER', 'moved'));
+    await cluster.controller.changePartition('clicks', 0, { leader: 2 });
+    await cluster.broker(2).append('clicks', 0, batchOf('three'));
     await inbox.until(() => valuesOf(inbox, 1).length === 3);
     expect(valuesOf(inbox, 1)).toEqual(['one', 'two', 'three']);
     expect(cluster.broker(2).subscribed).toEqual(['clicks-0@2']);
@@ -97,15 +98,15 @@ describe('a fetch stream', () => {
   test('a gateway’s fetch stream resumes after a broker crashes and restarts', async () => {
     await twoBrokers();
     const broker = cluster.broker(1);
-    broker.append('clicks', 0, batchOf('before'));
+    await broker.append('clicks', 0, batchOf('before'));
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
     credit(inbox, CREDIT);
     await inbox.until(() => valuesOf(inbox, 1).length === 1);
-    cluster.kill(broker);
+    broker.node.disconnect();
     await settled();
-    cluster.revive(broker);
-    broker.append('clicks', 0, batchOf('after'));
+    broker.node.connect();
+    await broker.append('clicks', 0, batchOf('after'));
     await inbox.until(() => valuesOf(inbox, 1).length === 2);
     expect(valuesOf(inbox, 1)).toEqual(['before', 'after']);
     inbox.stream.cancel();
@@ -120,7 +121,7 @@ describe('a fetch stream', () => {
     inbox.stream.write({ request: { $case: 'unsubscribe', unsubscribe: { subscriptionId: 1 } } });
     inbox.stream.write({ request: { $case: 'unsubscribe', unsubscribe: { subscriptionId: 1 } } });
     await inbox.until(() => ends(inbox).length === 1);
-    cluster.broker(1).append('clicks', 0, batchOf('later'));
+    await cluster.broker(1).append('clicks', 0, batchOf('later'));
     await settled();
     expect(inbox.messages.at(-1)).toMatchObject({ subscriptionId: 1, ended: true, error: undefined });
     expect(ends(inbox)).toHaveLength(1);
@@ -135,7 +136,7 @@ describe('a fetch stream', () => {
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
     await inbox.until(() => inbox.messages.length === 1);
-    cluster.broker(1).append('clicks', 0, batchOf('waits for credit'));
+    await cluster.broker(1).append('clicks', 0, batchOf('waits for credit'));
     await settled();
     inbox.stream.write({ request: { $case: 'unsubscribe', unsubscribe: { subscriptionId: 1 } } });
     credit(inbox, CREDIT);
@@ -148,7 +149,7 @@ describe('a fetch stream', () => {
 
   test('a gateway ends a fetch stream when the client has half-closed it and its credit is used up', async () => {
     await twoBrokers();
-    cluster.broker(1).append('clicks', 0, batchOf('x'));
+    await cluster.broker(1).append('clicks', 0, batchOf('x'));
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
     credit(inbox, 1);
@@ -162,7 +163,7 @@ describe('a fetch stream', () => {
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0 });
     await inbox.until(() => inbox.messages.length === 1);
-    cluster.controller.recreateTopic('clicks', [1, 2]);
+    await cluster.controller.createTopic('clicks', [1, 2]);
     await inbox.until(() => ends(inbox).length === 1);
     expect(ends(inbox)).toEqual([[1, code('UNKNOWN_TOPIC_OR_PARTITION')]]);
     inbox.stream.cancel();
@@ -179,8 +180,8 @@ describe('a fetch stream', () => {
     ['a mismatched topic id', { topicId: 'another' }, 'INCONSISTENT_TOPIC_ID'],
   ])('a fetch subscription with %s is ended without affecting the other subscriptions', async (_what, bad, name) => {
     await twoBrokers();
-    cluster.controller.moveLeader('clicks', 0, 2);
-    cluster.controller.moveLeader('clicks', 0, 1);
+    await cluster.moveLeader('clicks', 0, 2);
+    await cluster.moveLeader('clicks', 0, 1);
     const inbox = new Inbox(cluster.log.fetch());
     subscribe(inbox, { subscriptionId: 1, partition: 0, ...bad });
     subscribe(inbox, { subscriptionId: 2, partition: 1 });
@@ -220,15 +221,15 @@ describe('a client that never reads', () => {
   const MESSAGE = 32 * 1024;
 
   test('the gateway stays within the stream buffer limit, for a client that never reads, even with unlimited credit', async () => {
-    await twoBrokers({ 'barnabas.fetch.stream.buffer.bytes': BUFFER });
+    await startWithBacklog();
     const log = await cluster.overGrpc();
     const stream = log.fetch();
     stream.pause();
     const inbox = new Inbox(stream);
-    subscribe(inbox, { subscriptionId: 1, partition: 0 });
-    subscribe(inbox, { subscriptionId: 2, partition: 1 });
+    subscribe(inbox, { subscriptionId: 1, topic: 'backlog', partition: 0 });
+    subscribe(inbox, { subscriptionId: 2, topic: 'backlog', partition: 1 });
     credit(inbox, CREDIT);
-    await appendLargeBacklog();
+    await untilStalled();
     // The transport has its own windows and buffers. The metric counts only the gateway's buffer.
     const heldBytes = await bufferedBytes();
     expect(heldBytes).toBeGreaterThan(0);
@@ -240,11 +241,11 @@ describe('a client that never reads', () => {
   });
 
   test('the gateway stops fetching at the stream buffer limit if the client grants no credit', async () => {
-    await twoBrokers({ 'barnabas.fetch.stream.buffer.bytes': BUFFER });
+    await startWithBacklog();
     const inbox = new Inbox(cluster.log.fetch());
-    subscribe(inbox, { subscriptionId: 1, partition: 0 });
-    subscribe(inbox, { subscriptionId: 2, partition: 1 });
-    await appendLargeBacklog();
+    subscribe(inbox, { subscriptionId: 1, topic: 'backlog', partition: 0 });
+    subscribe(inbox, { subscriptionId: 2, topic: 'backlog', partition: 1 });
+    await untilStalled();
     expect(await bufferedBytes()).toBeLessThanOrEqual(BUFFER + 2 * (MESSAGE + 1_000));
     expect(cluster.broker(1).bytesSent + cluster.broker(2).bytesSent).toBeLessThanOrEqual(
       BUFFER + 2 * (MESSAGE + 1_000),
@@ -253,14 +254,14 @@ describe('a client that never reads', () => {
   });
 
   test('the gateway stays within the stream buffer limit for a Consume client that never reads', async () => {
-    await twoBrokers({ 'barnabas.fetch.stream.buffer.bytes': BUFFER });
+    await startWithBacklog();
     const log = await cluster.overGrpc();
     const stream = log.consume(
-      v1.ConsumeRequest.create({ topic: 'clicks', start: { position: { $case: 'earliest', earliest: true } } }),
+      v1.ConsumeRequest.create({ topic: 'backlog', start: { position: { $case: 'earliest', earliest: true } } }),
     );
     stream.pause();
     const inbox = new Inbox(stream);
-    await appendLargeBacklog();
+    await untilStalled();
     const heldBytes = await bufferedBytes();
     expect(heldBytes).toBeGreaterThan(0);
     expect(heldBytes).toBeLessThanOrEqual(BUFFER + 2 * (MESSAGE + 1_000));
@@ -269,15 +270,24 @@ describe('a client that never reads', () => {
     stream.cancel();
   });
 
-  /** Appends 25 MB on each leader, far more than all buffers together can hold. */
-  async function appendLargeBacklog(): Promise<void> {
-    const batch = batchOf(Buffer.alloc(MESSAGE));
-    for (let index = 0; index < 800; index += 1) {
-      cluster.broker(1).append('clicks', 0, batch);
-      cluster.broker(2).append('clicks', 1, batch);
-      if (index % 50 === 0) await settled();
-    }
-    await settled();
+  /** The topic has 25 MB on each leader, far more than all buffers together can hold. */
+  async function startWithBacklog(): Promise<void> {
+    cluster = await TestCluster.start({ config: { 'barnabas.fetch.stream.buffer.bytes': BUFFER } });
+    if (cluster.controller.image.topics.named('backlog') !== undefined) return;
+    await cluster.controller.createTopic('backlog', [1, 2]);
+    const batches = new Array<Buffer>(50).fill(batchOf(Buffer.alloc(MESSAGE)));
+    for (let count = 0; count < 800; count += batches.length)
+      for (const id of [1, 2]) await cluster.broker(id).append('backlog', id - 1, ...batches);
+  }
+
+  /** Waits until the gateway holds records, and the brokers have stopped sending. */
+  async function untilStalled(): Promise<void> {
+    const sent = () => cluster.broker(1).bytesSent + cluster.broker(2).bytesSent;
+    await until(async () => {
+      const before = sent();
+      await settled();
+      return sent() === before && (await bufferedBytes()) > 0;
+    });
   }
 
   async function bufferedBytes(): Promise<number> {
@@ -295,9 +305,9 @@ describe('Consume through a gateway', () => {
 
   test('Consume through a gateway streams decoded records from all partitions, and ends with stop_at_end', async () => {
     await twoBrokers();
-    cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
-    cluster.broker(1).append('clicks', 0, batchOf('c'));
-    cluster.broker(2).append('clicks', 1, batchOf('d'));
+    await cluster.broker(1).append('clicks', 0, batchOf('a', 'b'));
+    await cluster.broker(1).append('clicks', 0, batchOf('c'));
+    await cluster.broker(2).append('clicks', 1, batchOf('d'));
     const inbox = consume({ start: earliest, stopAtEnd: true });
     expect(await inbox.closed).toBeUndefined();
     const byPartition = (partition: number) =>
@@ -321,7 +331,7 @@ describe('Consume through a gateway', () => {
 
   test('Consume through a gateway starts in the middle of a batch, and ends after max_records', async () => {
     await twoBrokers();
-    cluster.broker(1).append('clicks', 0, batchOf('a', 'b', 'c', 'd'));
+    await cluster.broker(1).append('clicks', 0, batchOf('a', 'b', 'c', 'd'));
     const start: v1.StartPosition = { position: { $case: 'offset', offset: 1 } };
     const inbox = consume({ start, partitions: [0], maxRecords: 2 });
     expect(await inbox.closed).toBeUndefined();
@@ -330,17 +340,17 @@ describe('Consume through a gateway', () => {
 
   test('Consume through a gateway starts at the log end by default, and streams new records', async () => {
     await twoBrokers();
-    cluster.broker(1).append('clicks', 0, batchOf('old'));
+    await cluster.broker(1).append('clicks', 0, batchOf('old'));
     const inbox = consume({ maxRecords: 1 });
     await until(() => cluster.broker(1).subscribed.length === 1);
-    cluster.broker(1).append('clicks', 0, batchOf('new'));
+    await cluster.broker(1).append('clicks', 0, batchOf('new'));
     await inbox.closed;
     expect(texts(inbox)).toEqual(['new']);
   });
 
   test('Consume through a gateway starts at a timestamp, or at the log end if all records are older', async () => {
     await twoBrokers();
-    cluster.broker(1).append('clicks', 0, batchOf('old'));
+    await cluster.broker(1).append('clicks', 0, batchOf('old'));
     const atTimestamp = (timestampMs: number): v1.StartPosition => ({
       position: { $case: 'timestampMs', timestampMs },
     });
@@ -352,33 +362,32 @@ describe('Consume through a gateway', () => {
     expect(texts(none)).toEqual([]);
     const later = consume({ start: atTimestamp(1001), partitions: [0], maxRecords: 1 });
     await until(() => cluster.broker(1).subscribed.at(-1) === 'clicks-0@1');
-    cluster.broker(1).append('clicks', 0, batchOf('new'));
+    await cluster.broker(1).append('clicks', 0, batchOf('new'));
     expect(await later.closed).toBeUndefined();
     expect(texts(later)).toEqual(['new']);
   });
 
   test('Consume through a gateway continues across a leader change', async () => {
-    await twoBrokers();
-    cluster.broker(1).append('clicks', 0, batchOf('one'));
+    await twoBrokers({}, REPLICATED);
+    await cluster.broker(1).append('clicks', 0, batchOf('one'));
     const inbox = consume({ start: earliest, partitions: [0], maxRecords: 2 });
     await inbox.until(() => records(inbox).length === 1);
-    cluster.broker(2).append('clicks', 0, batchOf('one'));
-    cluster.broker(2).append('clicks', 0, batchOf('two'));
-    cluster.controller.moveLeader('clicks', 0, 2);
+    await cluster.controller.changePartition('clicks', 0, { leader: 2 });
+    await cluster.broker(2).append('clicks', 0, batchOf('two'));
     expect(await inbox.closed).toBeUndefined();
     expect(texts(inbox)).toEqual(['one', 'two']);
   });
 
   test('Consume through a gateway delivers the available partitions, reports a leaderless one, and reads it once it has a leader', async () => {
     await twoBrokers();
-    cluster.broker(1).append('clicks', 0, batchOf('one'));
-    cluster.broker(2).append('clicks', 1, batchOf('two'));
-    cluster.controller.moveLeader('clicks', 1, -1);
+    await cluster.broker(1).append('clicks', 0, batchOf('one'));
+    await cluster.broker(2).append('clicks', 1, batchOf('two'));
+    await cluster.moveLeader('clicks', 1, -1);
     const inbox = consume({ start: earliest });
     const named = () =>
       inbox.messages.flatMap(({ partitions }) => partitions.map(({ partition, error }) => [partition, error?.code]));
     await inbox.until(() => records(inbox).length === 1 && named().length === 1);
-    cluster.controller.moveLeader('clicks', 1, 2);
+    await cluster.moveLeader('clicks', 1, 2);
     await inbox.until(() => records(inbox).length === 2);
     expect(texts(inbox)).toEqual(['one', 'two']);
     expect(named()).toEqual([
@@ -390,7 +399,7 @@ describe('Consume through a gateway', () => {
 
   test('Consume through a gateway splits a large batch into messages of bounded size', async () => {
     await twoBrokers();
-    cluster.broker(1).append('clicks', 0, batchOf(...Array.from({ length: 60 }, () => Buffer.alloc(20_000))));
+    await cluster.broker(1).append('clicks', 0, batchOf(...Array.from({ length: 60 }, () => Buffer.alloc(20_000))));
     const inbox = consume({ start: earliest, partitions: [0], stopAtEnd: true });
     await inbox.closed;
     expect(records(inbox)).toHaveLength(60);
@@ -399,10 +408,9 @@ describe('Consume through a gateway', () => {
 
   test('Consume through a gateway fails with CORRUPT_MESSAGE for a corrupt batch', async () => {
     await twoBrokers();
-    const damaged = batchOf('good');
-    cluster.broker(1).append('clicks', 0, damaged);
-    const [stored] = cluster.broker(1).partition('clicks', 0).batches;
-    stored?.bytes.writeUInt8(0xff, stored.bytes.length - 2);
+    await cluster.broker(1).append('clicks', 0, batchOf('good'));
+    cluster.broker(1).alterBatches = (batches) =>
+      Buffer.from(batches).fill(0xff, batches.length - 2, batches.length - 1);
     const inbox = consume({ start: earliest, partitions: [0] });
     expect((await inbox.closed)?.errorName).toBe('CORRUPT_MESSAGE');
   });
@@ -423,11 +431,11 @@ describe('Consume through a gateway', () => {
 
   test('Consume through a gateway fails when its topic is deleted, and when the gateway stops', async () => {
     await twoBrokers();
-    cluster.controller.createTopic('doomed', [1]);
+    await cluster.controller.createTopic('doomed', [1]);
     const deleted = consume({ topic: 'doomed' });
     const other = consume({});
     await until(() => cluster.broker(1).subscribed.length === 2);
-    cluster.controller.deleteTopic('doomed');
+    await cluster.controller.deleteTopic('doomed');
     expect((await deleted.closed)?.errorName).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     await cluster.gateway.stop(1_000);
     expect((await other.closed)?.errorName).toBe('BROKER_NOT_AVAILABLE');

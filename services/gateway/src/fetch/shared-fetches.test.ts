@@ -7,9 +7,8 @@ let cluster: TestCluster;
 let time: VirtualTime;
 beforeEach(async () => {
   time = new VirtualTime();
-  cluster = await new TestCluster({ 'barnabas.fetch.stream.buffer.bytes': 65_536 }, undefined, time).start(1);
-  cluster.controller.createTopic('clicks', [1, 1]);
-  await settled();
+  cluster = await TestCluster.start({ config: { 'barnabas.fetch.stream.buffer.bytes': 65_536 }, time });
+  await cluster.controller.createTopic('clicks', [1, 1]);
 });
 afterEach(() => cluster.close());
 
@@ -30,7 +29,7 @@ const upTo = (length: number) => Array.from({ length }, (_, offset) => offset);
 async function append(batch: Buffer, partition = 0): Promise<number> {
   await settled();
   const before = cluster.broker(1).bytesSent;
-  cluster.broker(1).append('clicks', partition, batch);
+  await cluster.broker(1).append('clicks', partition, batch);
   await settled();
   return (cluster.broker(1).bytesSent - before) / batch.length;
 }
@@ -109,18 +108,20 @@ test.each([1, 2, 3])('every reader gets each record once through stalls and disc
   const broker = cluster.broker(1);
   const readers = upTo(15).map(() => consume());
   for (let step = 0; step < 400; step++) {
-    broker.append('clicks', below(2), batchOf('a', Buffer.alloc(below(30_000))));
+    await broker.append('clicks', below(2), batchOf('a', Buffer.alloc(below(30_000))));
     if (below(40) === 0) readers.push(consume());
     if (below(15) === 0) readers[below(readers.length)]?.stream.pause();
     if (below(10) === 0) readers[below(readers.length)]?.stream.resume();
     if (below(150) === 0) {
-      cluster.kill(broker);
-      cluster.revive(broker);
+      broker.node.disconnect();
+      broker.node.connect();
     }
     if (below(2) === 0) await settled();
     if (below(3) === 0) time.advance(below(100));
   }
-  const expected = [0, 1].map((partition) => upTo(broker.partition('clicks', partition).endOffset));
+  const expected = await Promise.all(
+    [0, 1].map(async (partition) => upTo(2 * (await broker.batches('clicks', partition)).length)),
+  );
   for (const reader of readers) {
     reader.stream.resume();
     await cluster.run(reader.until(() => recordsOf(reader).length >= 800));
@@ -131,13 +132,13 @@ test.each([1, 2, 3])('every reader gets each record once through stalls and disc
 test('an idle topic on one leader does not slow down the shared fetches from another', async () => {
   for (const _ of upTo(2)) consume();
   await append(batchOf('idle from now on'));
-  const leader = cluster.addBroker(2);
-  cluster.controller.createTopic('busy', [2]);
+  const leader = cluster.broker(2);
+  await cluster.controller.createTopic('busy', [2]);
   await settled();
   const readers = upTo(20).map(() => consume({ topic: 'busy' }));
   for (const _ of upTo(30)) {
     await settled();
-    leader.append('busy', 0, batchOf('a'));
+    await leader.append('busy', 0, batchOf('a'));
   }
   await settled();
   time.advance(25);
@@ -146,15 +147,17 @@ test('an idle topic on one leader does not slow down the shared fetches from ano
 });
 
 test('the unused credit for a shared partition does not slow down the reader’s other partitions', async () => {
-  const other = cluster.addBroker(2);
-  cluster.controller.createTopic('wide', [1, 2]);
+  const other = cluster.broker(2);
+  await cluster.controller.createTopic('wide', [1, 2]);
   await settled();
   consume({ topic: 'wide', partitions: [0] });
   consume({ topic: 'wide' });
   const batch = batchOf('a');
   await settled();
-  other.append('wide', 1, batch);
+  await other.append('wide', 1, batch);
   await settled();
-  for (const _ of upTo(30)) other.append('wide', 1, batch);
-  expect(other.bytesSent / batch.length).toBe(31);
+  const { creditMessages } = other;
+  await other.append('wide', 1, ...upTo(30).map(() => batch));
+  await settled();
+  expect([other.bytesSent / batch.length, other.creditMessages]).toEqual([31, creditMessages]);
 });

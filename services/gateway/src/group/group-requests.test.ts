@@ -1,6 +1,5 @@
-/** Unary group RPCs through a gateway, with fake brokers. test/integration/subscribe.test.ts uses real ones. */
+/** Unary group RPCs through a gateway, with scripted responses of the brokers. */
 import { CONSUMER_OFFSETS_TOPIC, errorNameOf, errorToProto, BarnabasError, v1 } from '@barnabas/protocol';
-import { rejectAll, service } from '@barnabas/rpc';
 import type { Handlers } from '@barnabas/rpc';
 import { TestCluster } from '../test-kit/index.js';
 
@@ -8,18 +7,15 @@ type GroupHandlers = Handlers<typeof v1.GroupServiceDefinition>;
 
 let cluster: TestCluster;
 beforeEach(async () => {
-  cluster = await new TestCluster().start(2);
+  cluster = await TestCluster.start();
 });
 afterEach(() => cluster.close());
 
 const groups = () => cluster.connector.channel('gateway.invalid:7600').client(v1.GroupServiceDefinition);
 
-/** Sets the GroupService handlers of a fake broker. */
+/** Replaces GroupService handlers of a broker. */
 function serves(id: number, handlers: Partial<GroupHandlers>): void {
-  const broker = cluster.broker(id);
-  cluster.kill(broker);
-  const all = { ...rejectAll(v1.GroupServiceDefinition), ...handlers };
-  cluster.local.register(`broker-${id}.invalid:7700`, [...broker.services, service(v1.GroupServiceDefinition, all)]);
+  cluster.broker(id).node.intercept(v1.GroupServiceDefinition, () => handlers);
 }
 
 const lists = (...groupIds: string[]): Partial<GroupHandlers> => ({
@@ -42,7 +38,7 @@ test('a gateway lists the groups of all brokers, sorted and without duplicates',
 
 test('a gateway reports an unreachable broker, and lists the groups of the others', async () => {
   serves(1, lists('a'));
-  cluster.kill(cluster.broker(2));
+  cluster.broker(2).node.disconnect();
   const listed = await groups().listGroups({ states: [] });
   expect(listed.groups.map(({ groupId }) => groupId)).toEqual(['a']);
   expect(listed.errors).toHaveLength(1);
@@ -65,7 +61,7 @@ test('fails ListGroups with INVALID_REQUEST for an unknown group state', async (
 });
 
 test('a gateway forwards a heartbeat to the coordinator with the client’s host, and returns its error', async () => {
-  cluster.controller.createTopic(CONSUMER_OFFSETS_TOPIC, [2]);
+  await cluster.controller.createTopic(CONSUMER_OFFSETS_TOPIC, [2]);
   const received: v1.ConsumerGroupHeartbeatRequest[] = [];
   const error = errorToProto(new BarnabasError('FENCED_MEMBER_EPOCH', 'join again'));
   serves(2, {

@@ -1,27 +1,28 @@
 /** Isolation between the clients of a gateway: one client's load and errors do not affect the others. */
 import { VirtualTime } from '@barnabas/common';
-import { BarnabasError, ERRORS, v1 } from '@barnabas/protocol';
-import type { ErrorName } from '@barnabas/protocol';
+import { ERRORS, v1 } from '@barnabas/protocol';
+import type { BarnabasError, ErrorName } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
 import { recordsEntry, request, settled, TestCluster } from '../test-kit/index.js';
 
 const code = (name: ErrorName) => ERRORS[name].code;
 const codes = (response: v1.ProduceResponse) => response.results.map(({ error }) => error?.code ?? 0);
 const KiB = 1024;
+const YEAR_MS = 365 * 86_400_000;
 
 let cluster: TestCluster;
 afterEach(() => cluster.close());
 
 async function start(config: Record<string, unknown> = {}, time?: VirtualTime): Promise<void> {
-  cluster = await new TestCluster(config, undefined, time).start(2);
-  cluster.controller.createTopic('alive', [1]);
+  cluster = await TestCluster.start({ config, time });
+  await cluster.controller.createTopic('alive', [1]);
 }
 
 describe('a topic without a leader', () => {
   test('a leaderless topic exhausts the buffer memory of only those clients that produce to it', async () => {
     await start({ 'queued.max.request.bytes': 3000 * KiB, 'buffer.memory': 1024 * KiB });
-    cluster.controller.createTopic('dead', [2]);
-    cluster.controller.moveLeader('dead', 0, -1);
+    await cluster.controller.createTopic('dead', [2]);
+    await cluster.moveLeader('dead', 0, -1);
     const [greedy, other] = [cluster.client('greedy'), cluster.client('other')];
     const large = request(recordsEntry('dead', ['x'.repeat(100 * KiB)]));
     const outcomes = Array.from({ length: 60 }, () =>
@@ -38,10 +39,10 @@ describe('a topic without a leader', () => {
     for (const value of ['a', 'b']) {
       expect(codes(await other.produce(request(recordsEntry('alive', [value.repeat(50 * KiB)]))))).toEqual([0]);
     }
-    cluster.controller.moveLeader('dead', 0, 2);
+    await cluster.moveLeader('dead', 0, 2);
     const results = await Promise.all(outcomes);
     expect(new Set(results)).toEqual(new Set([0, 'THROTTLING_QUOTA_EXCEEDED']));
-    expect(cluster.broker(2).values('dead', 0)).toHaveLength(results.filter((outcome) => outcome === 0).length);
+    expect(await cluster.broker(2).values('dead', 0)).toHaveLength(results.filter((outcome) => outcome === 0).length);
   });
 });
 
@@ -69,7 +70,7 @@ describe('a record that its topic rejects', () => {
     async (...each) => {
       const [, config, defect, name] = each;
       await start({ 'linger.ms': 20 }, new VirtualTime(now));
-      for (const [key, value] of Object.entries(config)) cluster.controller.setConfig('alive', key, value);
+      for (const [key, value] of Object.entries(config)) await cluster.controller.setConfig('alive', key, value);
       const record = (value: string) => v1.Record.create({ key: Buffer.from('k'), value: Buffer.from(value) });
       const entry = (records: v1.Record[]) => ({
         topic: 'alive',
@@ -86,26 +87,28 @@ describe('a record that its topic rejects', () => {
       );
       expect(responses.map(codes)).toEqual([[0], [0, code(name)], [0]]);
       expect(responses[1]?.results.map(({ recordIndexes }) => recordIndexes)).toEqual([[0, 2], [1]]);
-      expect(cluster.broker(1).values('alive', 0)).toEqual(['a', 'b', 'c', 'd']);
-      expect(cluster.broker(1).partition('alive', 0).batches).toHaveLength(1);
+      expect(await cluster.broker(1).values('alive', 0)).toEqual(['a', 'b', 'c', 'd']);
+      expect(await cluster.broker(1).batches('alive', 0)).toHaveLength(1);
     },
   );
 
   test('a gateway isolates the record that a broker rejects, and writes the rest of its batch', async () => {
-    await start({ 'linger.ms': 20 }, new VirtualTime());
-    cluster.broker(1).errorForValue = (value) =>
-      value === 'bad' ? new BarnabasError('INVALID_RECORD', 'a rule of the broker') : undefined;
+    cluster = await TestCluster.start({ own: { brokers: 1 }, config: { 'linger.ms': 20 }, time: new VirtualTime() });
+    await cluster.controller.createTopic('alive', [1]);
+    // The gateway does not know the broker's default for this rule.
+    await cluster.controller.setBrokerConfig('1', 'log.message.timestamp.before.max.ms', String(10 * YEAR_MS));
     const client = cluster.client('one');
     const values = ['a', 'b', 'bad', 'c', 'd', 'e', 'f'];
-    // Use acks=leader: ordering with acks=all relies on sequence numbers, which the fake broker ignores.
     const write = (value: string) =>
-      client.produce({ ...request(recordsEntry('alive', [value], { partition: 0 })), acks: v1.Acks.LEADER });
+      client.produce(
+        request(recordsEntry('alive', [value], { partition: 0, timestampMs: value === 'bad' ? 1 : Date.now() })),
+      );
     const results = (await cluster.run(Promise.all(values.map(write)))).flatMap((response) => response.results);
     expect(results.map(({ error }) => error?.code)).toEqual(
-      values.map((value) => (value === 'bad' ? code('INVALID_RECORD') : undefined)),
+      values.map((value) => (value === 'bad' ? code('INVALID_TIMESTAMP') : undefined)),
     );
     expect(results.map(({ baseOffset }) => baseOffset)).toEqual([0, 1, -1, 2, 3, 4, 5]);
-    expect(cluster.broker(1).values('alive', 0)).toEqual(['a', 'b', 'c', 'd', 'e', 'f']);
+    expect(await cluster.broker(1).values('alive', 0)).toEqual(['a', 'b', 'c', 'd', 'e', 'f']);
   });
 });
 
@@ -121,7 +124,7 @@ describe('records from many clients', () => {
     const { produceRequests } = cluster.broker(1);
     expect((await write()).flatMap(codes)).toEqual(clients.map(() => 0));
     expect(cluster.broker(1).produceRequests - produceRequests).toBeLessThan(10);
-    expect(cluster.broker(1).partition('alive', 0).batches).toHaveLength(80);
+    expect(await cluster.broker(1).batches('alive', 0)).toHaveLength(80);
   });
 
   test('clients that produce through a gateway one after another reuse one producer id', async () => {
@@ -130,7 +133,7 @@ describe('records from many clients', () => {
       const response = await cluster.client(`${index}`).produce(request(recordsEntry('alive', [`${index}`])));
       expect(codes(response)).toEqual([0]);
     }
-    expect(cluster.brokers.reduce((sum, { producerIds }) => sum + producerIds, 0)).toBe(1);
+    expect(cluster.brokers.flatMap(({ producerIdRequests }) => producerIdRequests)).toHaveLength(1);
   });
 });
 
@@ -142,7 +145,7 @@ describe('record size limits', () => {
     'the error for an oversized record states the record size and the limit %s',
     async (_name, topicLimit, size, limit) => {
       await start();
-      if (topicLimit !== undefined) cluster.controller.setConfig('alive', 'max.message.bytes', topicLimit);
+      if (topicLimit !== undefined) await cluster.controller.setConfig('alive', 'max.message.bytes', topicLimit);
       const { results } = await cluster.log.produce(request(recordsEntry('alive', ['x'.repeat(size)])));
       expect(results[0]?.error?.message).toContain(limit);
       expect(results[0]?.error?.message).toMatch(new RegExp(`A record of ${String(size).slice(0, 4)}\\d+ bytes`));
@@ -151,7 +154,7 @@ describe('record size limits', () => {
 
   test('a topic’s max.message.bytes may exceed the gateway’s default limit', async () => {
     await start();
-    cluster.controller.setConfig('alive', 'max.message.bytes', '3000000');
+    await cluster.controller.setConfig('alive', 'max.message.bytes', '3000000');
     expect(codes(await cluster.log.produce(request(recordsEntry('alive', ['x'.repeat(2_000_000)]))))).toEqual([0]);
   });
 });
@@ -165,6 +168,6 @@ test('in-flight records count against queued bytes even after their request has 
     Number(/barnabas_gateway_queued_request_bytes (\d+)/.exec(await cluster.metrics.expose())?.[1]);
   expect(await queuedBytes()).toBeGreaterThan(4000);
   cluster.broker(1).release();
-  await until(() => cluster.broker(1).values('alive', 0).length === 1);
+  await until(async () => (await cluster.broker(1).values('alive', 0)).length === 1);
   await until(async () => (await queuedBytes()) <= 0);
 });

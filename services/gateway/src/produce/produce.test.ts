@@ -1,6 +1,6 @@
 import { partitionForKey } from '@barnabas/client';
 import { deferred, VirtualTime } from '@barnabas/common';
-import { BarnabasError, decodeRecords, ERRORS, v1 } from '@barnabas/protocol';
+import { BarnabasError, decodeRecords, ERRORS, internal, v1 } from '@barnabas/protocol';
 import type { ErrorName } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
 import { batchEntry, batchOf, Inbox, recordsEntry, request, settled, TestCluster } from '../test-kit/index.js';
@@ -8,12 +8,14 @@ import { batchEntry, batchOf, Inbox, recordsEntry, request, settled, TestCluster
 const code = (name: ErrorName) => ERRORS[name].code;
 const codes = (response: v1.ProduceResponse) => response.results.map(({ error }) => error?.code ?? 0);
 
+const AUTO_CREATION = { 'auto.create.topics.enable': true, 'num.partitions': 2 };
+
 let cluster: TestCluster;
 afterEach(() => cluster.close());
 
 async function twoBrokers(config: Record<string, unknown> = {}, time?: VirtualTime): Promise<void> {
-  cluster = await new TestCluster(config, undefined, time).start(2);
-  cluster.controller.createTopic('clicks', [1, 2]);
+  cluster = await TestCluster.start({ config, time });
+  await cluster.controller.createTopic('clicks', [1, 2]);
 }
 
 describe('producing batches', () => {
@@ -26,9 +28,9 @@ describe('producing batches', () => {
       { entry: 1, topic: 'clicks', partition: 1, baseOffset: 0, recordIndexes: [] },
     ]);
     expect(codes(response)).toEqual([0, 0]);
-    expect(cluster.broker(1).values('clicks', 0)).toEqual(['a', 'b']);
-    expect(cluster.broker(2).values('clicks', 1)).toEqual(['a', 'b']);
-    expect(cluster.broker(1).values('clicks', 1)).toEqual([]);
+    expect(await cluster.broker(1).values('clicks', 0)).toEqual(['a', 'b']);
+    expect(await cluster.broker(2).values('clicks', 1)).toEqual(['a', 'b']);
+    expect(await cluster.broker(1).values('clicks', 1)).toEqual([]);
   });
 
   test('a gateway keeps the order of a stream’s batches across retries', async () => {
@@ -52,17 +54,17 @@ describe('producing batches', () => {
     expect(inbox.messages.flatMap(({ response }) => (response === undefined ? [-1] : codes(response)))).toEqual(
       sent.map(() => 0),
     );
-    expect(cluster.broker(1).values('clicks', 0)).toEqual(sent);
+    expect(await cluster.broker(1).values('clicks', 0)).toEqual(sent);
   });
 
   test('a gateway waits for a leader election, and sends the batch to the new leader', async () => {
     await twoBrokers();
-    cluster.controller.moveLeader('clicks', 0, -1);
+    await cluster.moveLeader('clicks', 0, -1);
     const response = cluster.log.produce(request(batchEntry('clicks', 0, batchOf('x'))));
     await settled();
-    cluster.controller.moveLeader('clicks', 0, 2);
+    await cluster.moveLeader('clicks', 0, 2);
     expect(codes(await response)).toEqual([0]);
-    expect(cluster.broker(2).values('clicks', 0)).toEqual(['x']);
+    expect(await cluster.broker(2).values('clicks', 0)).toEqual(['x']);
   });
 
   test('a gateway rejects every record if message.max.bytes is 0', async () => {
@@ -73,7 +75,7 @@ describe('producing batches', () => {
 
   test('a gateway fails with REQUEST_TIMED_OUT if the partition gets no leader in time', async () => {
     await twoBrokers({}, new VirtualTime());
-    cluster.controller.moveLeader('clicks', 0, -1);
+    await cluster.moveLeader('clicks', 0, -1);
     const response = await cluster.run(
       cluster.log.produce({ ...request(batchEntry('clicks', 0, batchOf('x'))), timeoutMs: 50 }),
     );
@@ -93,12 +95,12 @@ describe('producing batches', () => {
     const broker = cluster.broker(1);
     broker.hold();
     const response = cluster.log.produce(request(batchEntry('clicks', 0, batchOf('once'))));
-    await until(() => broker.values('clicks', 0).length === 1);
-    cluster.kill(broker);
+    await until(async () => (await broker.values('clicks', 0)).length === 1);
+    broker.node.disconnect();
     expect(codes(await response)).toEqual([code('NETWORK_EXCEPTION')]);
-    cluster.revive(broker);
+    broker.node.connect();
     await settled();
-    expect(broker.values('clicks', 0)).toEqual(['once']);
+    expect(await broker.values('clicks', 0)).toEqual(['once']);
   });
 
   test('a gateway sends no response for acks=0 on a stream', async () => {
@@ -116,14 +118,14 @@ describe('producing batches', () => {
     inbox.stream.end();
     await inbox.closed;
     expect(inbox.messages.map(({ correlationId }) => correlationId)).toEqual([3]);
-    await until(() => cluster.broker(1).values('clicks', 0).length === 2);
+    await until(async () => (await cluster.broker(1).values('clicks', 0)).length === 2);
   });
 });
 
 describe('producing records', () => {
   test('a gateway partitions records by key as Kafka’s clients do', async () => {
-    cluster = await new TestCluster().start(1);
-    cluster.controller.createTopic('orders', [1, 1, 1, 1]);
+    cluster = await TestCluster.start();
+    await cluster.controller.createTopic('orders', [1, 1, 1, 1]);
     const keys = ['a', 'b', 'c', 'd', 'e', 'f'].map((key) => Buffer.from(key));
     const records = keys.map((key) => v1.Record.create({ key, value: key }));
     const entry = {
@@ -139,7 +141,7 @@ describe('producing records', () => {
     const placed = response.results.flatMap(({ recordIndexes }) => recordIndexes);
     expect(placed.sort()).toEqual(keys.map((_, index) => index));
     for (const [partition] of [0, 1, 2, 3].entries()) {
-      for (const value of cluster.broker(1).values('orders', partition)) {
+      for (const value of await cluster.broker(1).values('orders', partition)) {
         expect(partitionForKey(Buffer.from(value), 4)).toBe(partition);
       }
     }
@@ -161,10 +163,7 @@ describe('producing records', () => {
     expect(response.results).toMatchObject([
       { entry: 0, partition: 1, baseOffset: 0, recordIndexes: [], error: undefined },
     ]);
-    const stored = cluster
-      .broker(2)
-      .partition('clicks', 1)
-      .batches.flatMap(({ bytes }) => decodeRecords(bytes));
+    const stored = (await cluster.broker(2).batches('clicks', 1)).flatMap((batch) => decodeRecords(batch));
     expect(stored.map(({ value }) => value && Buffer.from(value).toString())).toEqual(['first', null, 'last']);
     expect(stored[0]?.timestamp).toBe(1234);
     expect(stored[0]?.headers.map(({ key, value }) => [key, value && Buffer.from(value).toString()])).toEqual([
@@ -178,19 +177,19 @@ describe('producing records', () => {
     await twoBrokers();
     const broker = cluster.broker(1);
     await cluster.log.produce(request(recordsEntry('clicks', ['warm up'], { partition: 0 })));
-    const before = broker.partition('clicks', 0).batches.length;
+    const before = (await broker.batches('clicks', 0)).length;
     const calls = Array.from({ length: 200 }, (_, index) =>
       cluster.log.produce(request(recordsEntry('clicks', [`${index}`], { partition: 0 }))),
     );
     const responses = await Promise.all(calls);
     expect(responses.flatMap(codes)).toEqual(calls.map(() => 0));
-    expect(broker.partition('clicks', 0).batches.length - before).toBeLessThan(50);
-    expect(broker.values('clicks', 0).slice(1)).toEqual(calls.map((_, index) => `${index}`));
+    expect((await broker.batches('clicks', 0)).length - before).toBeLessThan(50);
+    expect((await broker.values('clicks', 0)).slice(1)).toEqual(calls.map((_, index) => `${index}`));
   });
 
   test('a gateway sends keyless records to one sticky partition', async () => {
-    cluster = await new TestCluster().start(1);
-    cluster.controller.createTopic('logs', [1, 1, 1]);
+    cluster = await TestCluster.start();
+    await cluster.controller.createTopic('logs', [1, 1, 1]);
     const { results } = await cluster.log.produce(request(recordsEntry('logs', ['a', 'b', 'c'])));
     expect(results).toHaveLength(1);
   });
@@ -198,9 +197,11 @@ describe('producing records', () => {
   test('a gateway returns the log append time only if the leader sets it', async () => {
     await twoBrokers();
     const unstamped = await cluster.log.produce(request(recordsEntry('clicks', ['a'], { partition: 0 })));
-    cluster.broker(1).logAppendTimeMs = 777;
+    await cluster.controller.setConfig('clicks', 'message.timestamp.type', 'LogAppendTime');
     const stamped = await cluster.log.produce(request(recordsEntry('clicks', ['b'], { partition: 0 })));
-    expect([...unstamped.results, ...stamped.results].map(({ logAppendTimeMs }) => logAppendTimeMs)).toEqual([-1, 777]);
+    const [, stored] = (await cluster.broker(1).batches('clicks', 0)).flatMap((batch) => decodeRecords(batch));
+    const times = [...unstamped.results, ...stamped.results].map(({ logAppendTimeMs }) => logAppendTimeMs);
+    expect(times).toEqual([-1, stored?.timestamp]);
   });
 
   test('a gateway fails with REQUEST_TIMED_OUT when the request timeout expires', async () => {
@@ -244,7 +245,7 @@ describe('producing records', () => {
     expect(codes(await cluster.run(cluster.client('other').produce(otherRequest)))).toEqual([0]);
     broker.release();
     await until(async () => codes(await send(20_000))[0] === 0);
-    expect(broker.values('clicks', 0)).toEqual(['a', 'b', 'a']);
+    expect(await broker.values('clicks', 0)).toEqual(['a', 'b', 'a']);
   });
 
   test('a gateway keeps the order in one partition while another partition lacks replicas', async () => {
@@ -273,7 +274,7 @@ describe('producing records', () => {
     underReplicated.release();
     inbox.stream.end();
     await inbox.closed;
-    expect(healthy.values('clicks', 1)).toEqual(['first', 'second']);
+    expect(await healthy.values('clicks', 1)).toEqual(['first', 'second']);
   });
 
   test('a gateway includes the last retriable error in the timeout message', async () => {
@@ -288,8 +289,7 @@ describe('producing records', () => {
   });
 
   test('a gateway auto-creates the topic if allowed, and keeps the order of the produce stream', async () => {
-    cluster = await new TestCluster().start(1);
-    cluster.controller.autoCreate = (name) => cluster.controller.createTopic(name, [1]);
+    cluster = await TestCluster.start({ own: { brokers: 1, controllerConfig: AUTO_CREATION } });
     const inbox = new Inbox(cluster.log.produceStream());
     for (const value of ['a', 'b', 'c']) {
       inbox.stream.write({
@@ -301,16 +301,17 @@ describe('producing records', () => {
     await inbox.until(() => inbox.messages.length === 3);
     inbox.stream.end();
     await inbox.closed;
-    expect(cluster.broker(1).values('fresh', 0)).toEqual(['a', 'b', 'c']);
+    expect(await cluster.broker(1).values('fresh', 0)).toEqual(['a', 'b', 'c']);
   });
 });
 
 describe('a topic that is being created', () => {
   test('a gateway keeps request order even if the topic appears in metadata before the creation response', async () => {
-    cluster = await new TestCluster().start(1);
+    cluster = await TestCluster.start({ own: { brokers: 1, controllerConfig: AUTO_CREATION } });
     const hasResponded = deferred<void>();
-    cluster.controller.autoCreate = (name) => cluster.controller.createTopic(name, [1]);
-    cluster.controller.autoCreateAnswer = hasResponded.promise;
+    cluster.controller.intercept(internal.ControllerServiceDefinition, (next) => ({
+      autoCreateTopics: (...call) => next.autoCreateTopics(...call).finally(() => hasResponded.promise),
+    }));
     const inbox = new Inbox(cluster.log.produceStream());
     const send = (value: string) =>
       inbox.stream.write({
@@ -325,15 +326,14 @@ describe('a topic that is being created', () => {
     await settled();
     hasResponded.resolve();
     await inbox.until(() => inbox.messages.length === 2);
-    expect(cluster.broker(1).values('fresh', 0)).toEqual(['first', 'second']);
+    expect(await cluster.broker(1).values('fresh', 0)).toEqual(['first', 'second']);
     inbox.stream.cancel();
   });
 
   test('a gateway sends all waiting requests concurrently once the topic exists', async () => {
-    cluster = await new TestCluster().start(1);
+    cluster = await TestCluster.start({ own: { brokers: 1, controllerConfig: AUTO_CREATION } });
     const broker = cluster.broker(1);
     broker.hold();
-    cluster.controller.autoCreate = (name) => cluster.controller.createTopic(name, [1, 1]);
     const inbox = new Inbox(cluster.log.produceStream());
     for (const partition of [0, 1]) {
       inbox.stream.write({
@@ -343,7 +343,9 @@ describe('a topic that is being created', () => {
       });
     }
     // Both batches have reached the broker, although it has responded to neither.
-    await until(() => broker.values('fresh', 0).length === 1 && broker.values('fresh', 1).length === 1);
+    await until(
+      async () => (await broker.values('fresh', 0)).length === 1 && (await broker.values('fresh', 1)).length === 1,
+    );
     broker.release();
     await inbox.until(() => inbox.messages.length === 2);
     inbox.stream.cancel();
@@ -379,7 +381,7 @@ describe('invalid produce requests', () => {
     const response = await cluster.log.produce(request(bad, batchEntry('clicks', 0, batchOf('good'))));
     expect(codes(response)).toEqual([code(name), 0]);
     expect(response.results[0]?.error?.message).not.toBe('');
-    expect(cluster.broker(1).values('clicks', 0)).toEqual(['good']);
+    expect(await cluster.broker(1).values('clicks', 0)).toEqual(['good']);
   });
 
   test.each<[string, v1.ProduceRequest, ErrorName]>([
@@ -442,11 +444,11 @@ describe('invalid produce requests', () => {
         request: request(batchEntry('clicks', 0, batchOf(`${index}`))),
       });
     }
-    await until(() => broker.values('clicks', 0).length > 0);
+    await until(async () => (await broker.values('clicks', 0)).length > 0);
     inbox.stream.cancel();
     await inbox.closed;
     broker.release();
-    await until(() => broker.values('clicks', 0).length === 3);
+    await until(async () => (await broker.values('clicks', 0)).length === 3);
     const response = await log.produce(request(batchEntry('clicks', 0, batchOf('next'))));
     expect(codes(response)).toEqual([0]);
   });
@@ -490,7 +492,7 @@ describe('backpressure', () => {
     broker.hold();
     const batch = batchOf(Buffer.alloc(120_000));
     const first = cluster.log.produce(request(batchEntry('clicks', 0, batch)));
-    await until(() => broker.values('clicks', 0).length === 1);
+    await until(async () => (await broker.values('clicks', 0)).length === 1);
     await expect(cluster.log.produce(request(batchEntry('clicks', 0, batch)))).rejects.toMatchObject({
       errorName: 'THROTTLING_QUOTA_EXCEEDED',
     });
@@ -509,7 +511,7 @@ describe('backpressure', () => {
       answerEarly: false,
       request: request(batchEntry('clicks', 0, batchOf('last'))),
     });
-    await until(() => broker.values('clicks', 0).length === 1);
+    await until(async () => (await broker.values('clicks', 0)).length === 1);
     const stopped = cluster.gateway.stop(10_000);
     await settled();
     broker.release();
@@ -536,7 +538,7 @@ describe('backpressure', () => {
       answerEarly: false,
       request: request(recordsEntry('clicks', ['y'], { partition: 0 })),
     });
-    await until(() => cluster.broker(1).values('clicks', 0).length === 2);
+    await until(async () => (await cluster.broker(1).values('clicks', 0)).length === 2);
     await cluster.gateway.stop(30);
     expect(await inbox.closed).toBeUndefined();
     const hasResponded = inbox.messages.map(({ correlationId, response }) => [

@@ -1,44 +1,75 @@
-/** A gateway in front of a fake controller and fake brokers, all in one process, for the gateway's tests. */
-import { deferred, silentLogger } from '@barnabas/common';
-import type { VirtualTime } from '@barnabas/common';
+/** A gateway in front of an in-memory cluster, for the gateway's tests. */
+import { deferred, present, silentLogger } from '@barnabas/common';
+import type { Timer, Timers, VirtualTime } from '@barnabas/common';
 import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
+import type { MetadataSource } from '@barnabas/metadata';
 import { BatchBuilder, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { MakeEdge } from '@barnabas/edge';
 import { createConnector, LocalNetwork, serve } from '@barnabas/rpc';
 import type { Connector, Environment, MessageStream, RunningServer } from '@barnabas/rpc';
+import { CONTROLLER_ADDRESS, MemoryBroker, MemoryCluster } from '../../../../test/support/memory-cluster.js';
+import type { MemoryController } from '../../../../test/support/memory-cluster.js';
 import { gatewayConfig } from '../config.js';
 import { createGateway } from '../gateway.js';
 import type { Gateway } from '../gateway.js';
-import { FakeBroker } from './fake-broker.js';
-import { FakeController } from './fake-controller.js';
+import { ObservedBroker } from './observed-broker.js';
 
-export { FakeBroker } from './fake-broker.js';
-export { CLUSTER_ID, FakeController } from './fake-controller.js';
+export { CLUSTER_ID } from '../../../../test/support/memory-cluster.js';
 
 const GATEWAY_ADDRESS = 'gateway.invalid:7600';
-const CONTROLLER_ADDRESS = 'controller.invalid:7800';
 const MAX_VIRTUAL_MS = 600_000;
+
+/** The timers for the deadlines of calls, which each test replaces with its own. */
+class ReplaceableTimers implements Timers {
+  current: Timers = systemTimers;
+
+  after(delayMs: number, callback: () => void): Timer {
+    return this.current.after(delayMs, callback);
+  }
+}
+
+async function startBackend(brokers: number, controllerConfig?: Readonly<Record<string, unknown>>) {
+  const timers = new ReplaceableTimers();
+  const cluster = await MemoryCluster.start(controllerConfig, new LocalNetwork(timers));
+  for (let id = 1; id <= brokers; id += 1)
+    await new MemoryBroker(cluster, id, { config: { 'message.max.bytes': 10_000_000 } }).start();
+  return { cluster, timers };
+}
+
+let shared: ReturnType<typeof startBackend> | undefined;
+afterAll(async () => (await shared)?.cluster.stop());
+
+export interface TestClusterOptions {
+  readonly config?: Readonly<Record<string, unknown>>;
+  /** By default, the tests of a file share a controller and two brokers, with their topics. This starts others. */
+  readonly own?: { readonly brokers: number; readonly controllerConfig?: Readonly<Record<string, unknown>> };
+  readonly edges?: readonly MakeEdge[];
+  /** With it, the gateway's timeouts and backoffs expire only during `run`, so the machine's speed cannot affect a test. */
+  readonly time?: VirtualTime | undefined;
+}
 
 /** A running gateway. `log` and the other service fields are clients of its public API. */
 export class TestCluster {
   readonly local: LocalNetwork;
-  readonly controller = new FakeController();
-  readonly brokers: FakeBroker[] = [];
+  readonly controller: MemoryController;
+  readonly brokers: readonly ObservedBroker[];
   readonly metrics = new PrometheusMetrics({ processMetrics: false });
   readonly connector: Connector;
   readonly gateway: Gateway;
+  #source: MetadataSource | undefined;
   #server: RunningServer | undefined;
   #overGrpc: Connector | undefined;
   readonly #others: Connector[] = [];
 
-  /** With `time`, timeouts and backoffs expire only during `run`, so the machine's speed cannot affect a test. */
-  constructor(
-    config: Readonly<Record<string, unknown>> = {},
-    edges?: readonly MakeEdge[],
-    private readonly time?: VirtualTime,
+  private constructor(
+    private readonly cluster: MemoryCluster,
+    private readonly options: TestClusterOptions,
   ) {
-    this.local = new LocalNetwork(time);
+    const { config, edges, time } = options;
+    this.local = cluster.network;
+    this.controller = cluster.controller;
+    this.brokers = cluster.brokers.map((node) => new ObservedBroker(node));
     this.connector = createConnector({ local: this.local, clientId: 'test' });
     const environment: Environment = {
       clock: time ?? systemClock,
@@ -47,31 +78,44 @@ export class TestCluster {
       logger: silentLogger,
       metrics: this.metrics,
     };
-    this.local.register(CONTROLLER_ADDRESS, this.controller.services);
     this.gateway = createGateway({
       config: gatewayConfig.parse({
-        'controller.quorum.voters': `1@${CONTROLLER_ADDRESS}`,
+        'controller.quorum.voters': `0@${CONTROLLER_ADDRESS}`,
         'http.port': 0,
         ...config,
       }),
       environment,
       connector: createConnector({ local: this.local }),
       metricsPage: this.metrics,
+      onMetadata: (source) => (this.#source = source),
       ...(edges && { edges }),
     });
+    this.local.register(GATEWAY_ADDRESS, this.gateway.services);
   }
 
-  /** Starts the cluster with this many brokers, with ids from 1. */
-  async start(brokers: number): Promise<this> {
-    for (let id = 1; id <= brokers; id += 1) this.addBroker(id);
-    this.local.register(GATEWAY_ADDRESS, this.gateway.services);
+  /** Creates the gateway, but does not start it. */
+  static async create(options: TestClusterOptions = {}): Promise<TestCluster> {
+    const backend = await (options.own === undefined
+      ? (shared ??= startBackend(2))
+      : startBackend(options.own.brokers, options.own.controllerConfig));
+    backend.timers.current = options.time ?? systemTimers;
+    return new TestCluster(backend.cluster, options);
+  }
+
+  static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
+    const cluster = await TestCluster.create(options);
+    await cluster.startGateway();
+    return cluster;
+  }
+
+  async startGateway(): Promise<void> {
     await this.gateway.start({ host: 'gateway.invalid', port: 7600 });
-    return this;
+    this.controller.followers.add(present(this.#source, 'the metadata'));
   }
 
   /** Awaits `work`. Virtual time advances to the next timer whenever all in-process messages have arrived. */
   async run<T>(work: Promise<T>): Promise<T> {
-    const { time } = this;
+    const { time } = this.options;
     const finished = work.then(
       () => true,
       () => true,
@@ -84,27 +128,16 @@ export class TestCluster {
     return work;
   }
 
-  addBroker(id: number): FakeBroker {
-    const broker = new FakeBroker(id);
-    this.brokers.push(broker);
-    this.revive(broker);
-    this.controller.registerBroker(id, `broker-${id}.invalid`, 7700);
-    return broker;
+  /** Makes the broker the only replica of an empty partition. With -1, the partition has no leader. */
+  moveLeader(topic: string, partition: number, leader: number): Promise<void> {
+    const replicas = leader < 0 ? {} : { replicas: [leader], isr: [leader] };
+    return this.controller.changePartition(topic, partition, { leader, ...replicas });
   }
 
-  broker(id: number): FakeBroker {
-    const broker = this.brokers.find((each) => each.id === id);
+  broker(id: number): ObservedBroker {
+    const broker = this.brokers.find((each) => each.node.id === id);
     if (broker === undefined) throw new Error(`there is no broker ${id}`);
     return broker;
-  }
-
-  /** Kills a broker without the controller noticing. */
-  kill(broker: FakeBroker): void {
-    this.local.unregister(`broker-${broker.id}.invalid:7700`);
-  }
-
-  revive(broker: FakeBroker): void {
-    this.local.register(`broker-${broker.id}.invalid:7700`, broker.services);
   }
 
   get log() {
@@ -139,6 +172,10 @@ export class TestCluster {
     for (const connector of this.#others) connector.close();
     await this.run(this.gateway.stop(0));
     await this.#server?.stop(0);
+    if (this.options.own !== undefined) return this.cluster.stop();
+    this.local.unregister(GATEWAY_ADDRESS);
+    this.controller.followers.delete(present(this.#source, 'the metadata'));
+    for (const broker of this.cluster.brokers) broker.reset();
   }
 }
 
