@@ -9,9 +9,9 @@ import { ManagedObjects } from './cluster/managed-objects.js';
 import type { ManagedObject } from './cluster/managed-objects.js';
 import { planFor, planRemoval } from './cluster/plan-objects.js';
 import type { Target } from './cluster/target.js';
-import { KINDS, hasDependencies, inOrder } from './core/index.js';
+import { API_VERSION, KINDS, hasDependencies, inOrder } from './core/index.js';
 import type { KindName, Plan } from './core/index.js';
-import type { LocatedDeclaration } from './documents/read-documents.js';
+import type { LocatedDeclaration, Lookalike } from './documents/read-documents.js';
 import { resolveSources } from './sources.js';
 import type { Sources } from './sources.js';
 
@@ -20,6 +20,8 @@ export interface ApplyOptions {
   readonly dryRun: boolean;
   /** Deletes objects that earlier runs of the same owner created and that are no longer declared. */
   readonly prune: boolean;
+  /** Skipped documents. An object that one of them names is not pruned. */
+  readonly lookalikes?: readonly Lookalike[];
   /** Allows pruning of topics that contain records. */
   readonly mayDeleteRecords: boolean;
   /** Sets passwords that cannot be compared. */
@@ -107,6 +109,12 @@ async function* prune(
     const sameKind = undeclared.filter(({ kind }) => kind === name);
     yield* severalAtATime(name, sameKind, (one) =>
       attempt({ ...one, where: undefined }, options, target, async () => {
+        const named = options.lookalikes?.find(({ kind, names }) => kind === one.kind && names.includes(one.name));
+        if (named !== undefined) {
+          throw new Error(
+            `it was not deleted, because ${named.where} declares it with another apiVersion; use ${API_VERSION} there, or remove that document`,
+          );
+        }
         const planned = await planRemoval(target, one, options);
         return { planned, result: planned.exists ? 'deleted' : 'unchanged', remember: () => made.remove(one) };
       }),

@@ -145,6 +145,18 @@ test('apply --prune deletes only objects that apply created, and needs extra con
 
   documents('prune', { 'topics.yaml': `${kept}---\nkind: [` });
   expect((await owned('--prune')).err).toContain('pruning was skipped');
+  for (const [apiVersion, kind, message] of [
+    ['barnabas.internal', 'Topic', 'pruning was skipped'],
+    ['barnbas.internal/v1', 'Topic', 'pruning was skipped'],
+    ['v1', 'Topic', 'pruning was skipped'],
+    ['kafka.strimzi.io/v1beta2', 'KafkaTopic', 'Topic gone: it was not deleted'],
+  ]) {
+    const typo = `---\napiVersion: ${apiVersion}\nkind: ${kind}\nmetadata: { name: gone }\n`;
+    documents('prune', { 'topics.yaml': `${kept}${typo}` });
+    const dryRun = await owned('--prune', '--delete-records', '--dry-run');
+    expect(dryRun).toMatchObject({ code: 1, err: expect.stringContaining(message ?? '') });
+    expect(dryRun.out).not.toContain('- Topic gone');
+  }
   documents('prune', { 'topics.yaml': kept ?? '' });
   expect((await owned()).out).toMatch(/nothing changed: 1 unchanged/);
   expect((await barnabas(['diff', '-f', all, '--owner', 'test', '--prune'])).out).toBe('- User ann\n');

@@ -51,6 +51,7 @@ async function run(context: CommandContext, flags: Flags, dryRun: boolean) {
     const options = {
       dryRun,
       prune,
+      lookalikes: documents.lookalikes,
       owner: flags.owner,
       sourcesOf: sourcesOf(context, documents),
       mayDeleteRecords: flags.deleteRecords === true,

@@ -4,7 +4,7 @@
  * A Kafka Connect connector file is also accepted as a declaration of that connector.
  */
 import { isObject, withoutStackTraces } from '@barnabas/common';
-import { looksLikeProperties, parseProperties, yamlLimitProblem } from '@barnabas/common/config';
+import { looksLikeProperties, nearNames, parseProperties, yamlLimitProblem } from '@barnabas/common/config';
 import { decodeText } from '@barnabas/common/text';
 import { LineCounter, isMap, isNode, isScalar, isSeq, parseAllDocuments } from 'yaml';
 import type { Document } from 'yaml';
@@ -31,6 +31,16 @@ export interface ReadDocuments {
   readonly secrets: ReadonlyMap<string, ReadonlyMap<string, string>>;
   /** The `kind NAME` of each document from another API group. */
   readonly others: readonly string[];
+  /** Those of them that may be meant as declarations, because they have a kind of ours or of Strimzi. */
+  readonly lookalikes: readonly Lookalike[];
+}
+
+export interface Lookalike {
+  readonly kind: KindName;
+  /** Its metadata.name, and any name in its spec. */
+  readonly names: readonly unknown[];
+  /** FILE:LINE. */
+  readonly where: string;
 }
 
 export interface NamedText {
@@ -57,6 +67,7 @@ class Reader implements ReadDocuments {
   readonly problems: DocumentProblem[] = [];
   readonly secrets = new Map<string, ReadonlyMap<string, string>>();
   readonly others: string[] = [];
+  readonly lookalikes: Lookalike[] = [];
 
   read({ file, text }: NamedText): void {
     if (looksLikeProperties(text)) {
@@ -124,12 +135,16 @@ class Reader implements ReadDocuments {
       );
       return;
     }
+    if (kind === 'List' && apiVersion === 'v1' && value['items'] === undefined) return void invalid('items is missing');
     if (kind === 'List' && Array.isArray(value['items'])) {
       for (const [index, item] of value['items'].entries()) this.#object(file, item, [...base, 'items', index], place);
       return;
     }
     const name = isObject(metadata) ? metadata['name'] : undefined;
-    if (!apiVersion.startsWith(`${API_GROUP}/`)) {
+    if (!isMeantForUs(apiVersion, kind)) {
+      const similar = KINDS.find((item) => item.name.toLowerCase() === kind.toLowerCase().replace(/^kafka/, ''));
+      const names = [name, ...(isObject(spec) ? [spec['name'], spec['topicName']] : [])];
+      if (similar !== undefined) this.lookalikes.push({ kind: similar.name, names, where: place.whereOf(base) });
       if (apiVersion === 'v1' && kind === 'Secret' && typeof name === 'string') this.secrets.set(name, secretOf(value));
       else this.others.push(`${kind} ${typeof name === 'string' ? name : ''}`.trim());
       return;
@@ -170,6 +185,16 @@ class Reader implements ReadDocuments {
       this.problems.push({ where, object, text: `it is also declared in ${counterpart.where}` });
     else if (problems.length === 0) this.declared.push({ ...declaration, where, file });
   }
+}
+
+/** Includes typos, such as a missing version or a missing group. */
+function isMeantForUs(apiVersion: string, kind: string): boolean {
+  const [group = ''] = apiVersion.split('/');
+  if (/^v\d/.test(group)) return kindOf(kind) !== undefined;
+  return (
+    group === API_GROUP ||
+    (kindOf(kind) !== undefined && nearNames(group, [API_GROUP, 'barnabas', 'barnabas.io'], 1).length > 0)
+  );
 }
 
 /** Connector configuration values are strings, so numbers keep their source text. */
