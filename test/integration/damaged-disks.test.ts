@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'no
 import path from 'node:path';
 import type { RunningNode } from '@barnabas/node';
 import { command } from '../support/command';
-import { Nodes, readAll } from '../support/nodes';
+import { Nodes, readAll, until } from '../support/nodes';
 
 let nodes: Nodes;
 beforeEach(() => {
@@ -43,6 +43,24 @@ const readValues = async (node: RunningNode) => (await readAll(nodes.client(node
 const accept = (node: RunningNode) =>
   command(['leader-election', '--type', 'unclean', '--topic', 't'], { bootstrap: node.bootstrap ?? '' });
 const describeTopic = (node: RunningNode) => command(['topics', 'describe', 't'], { bootstrap: node.bootstrap ?? '' });
+
+test('health names a lost partition that nobody has opened, also after another restart', async () => {
+  const first = await start();
+  await nodes
+    .client(first)
+    .admin()
+    .createTopics([{ name: 't', partitions: 1 }]);
+  await produce(first, 0, 3);
+  await nodes.stop('node');
+  const root = path.join(nodes.directory('node'), 'broker');
+  rmSync(path.join(root, readdirSync(root).find((name) => name.startsWith('t-0.')) ?? 'missing'), { recursive: true });
+  const health = async ({ bootstrap = '' }: RunningNode) => (await command(['cluster', 'health'], { bootstrap })).out;
+  const second = await start();
+  await until(async () => (await describeTopic(second)).err.includes('has lost records'));
+  expect(await health(second)).toMatch(/t-0.*lost/);
+  await nodes.stop('node');
+  expect(await health(await start())).toMatch(/t-0.*lost/);
+});
 
 test('a partition with a flipped bit stays offline until accept-loss is run, then serves the other records', async () => {
   let node = await start();

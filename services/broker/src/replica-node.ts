@@ -2,6 +2,7 @@
  * The broker components that depend on an open log directory: logs, replicas, retention, both sides of replication, and
  * the dependencies of the RPC handlers. They are opened and closed together. assembly/ configures them.
  */
+import { partitionDataId } from '@barnabas/common';
 import { RemoteStore } from '@barnabas/log';
 import type { LogManager } from '@barnabas/log';
 import type { ImageChanges } from '@barnabas/metadata';
@@ -203,6 +204,7 @@ export class ReplicaNode {
       if (log.topicId in disputes.cleanup) log.configure(configs.logConfig(log.topic));
     await this.#strays.quarantine();
     this.driver.startReplication(this.#followerSide);
+    void this.#openSuspectLogs();
     this.cleanup.start();
     for (const scrubber of this.scrubbers) void scrubber.begin();
     this.groups.begin();
@@ -211,6 +213,15 @@ export class ReplicaNode {
     this.shares?.coordinator.begin();
     this.mirrors?.begin();
     this.#sampler?.start();
+  }
+
+  /** Logs are otherwise opened on first use, and an idle replica would hide its loss from health and the controller. */
+  async #openSuspectLogs(): Promise<void> {
+    // A log or a disk that fails reports that itself.
+    const suspects = await this.logs.suspectLogs().catch(() => new Set<string>());
+    if (suspects.size === 0) return;
+    for (const partition of [...this.driver.partitions()])
+      if (suspects.has(partitionDataId(partition))) await this.driver.openLog(partition).catch(() => undefined);
   }
 
   /** Call after the change has been applied to the replicas. */

@@ -457,6 +457,8 @@ export interface LogManager {
   copyAside(partition: TopicPartition, fromOffset?: number, keepMs?: number): Promise<string>;
   /** Starts to remove a deleted topic's stray logs and copies. */
   removeCopiesOf(topicId: string): void;
+  /** The logs whose directory is missing, or whose disk or journal has lost writes, as TOPIC_ID/PARTITION. */
+  suspectLogs(): Promise<ReadonlySet<string>>;
   /** The stray logs and copies that are kept indefinitely. */
   keptCopies(): readonly LogCopy[];
   /** Starts to reduce the damaged copies of an in-sync log to the records that it lacks, and removes them if none. */

@@ -31,6 +31,11 @@ export function localReplicas({ brokerId, driver, clock, timers, mirror }: Descr
     const replica = driver()?.find(topic, partition);
     const error = replica === undefined ? replicaErrors.unknownPartition({ topic, partition }) : replica.leaderError();
     if (replica === undefined || error !== undefined) return rejectedResult(topic, partition, replica, error);
+    // The metadata shows a loss before anybody has opened the log.
+    if (replica.lost !== undefined) {
+      const lost = replicaErrors.offline(replica, replicaErrors.lostReason(replica, replica.lost));
+      return rejectedResult(topic, partition, replica, lost);
+    }
     const progress = mirror?.(replica);
     const sizeBytes = driver()?.openedLog(replica)?.sizeInBytes;
     const writeError = driver()?.writeError(replica);

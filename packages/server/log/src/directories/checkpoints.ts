@@ -310,6 +310,11 @@ export class Checkpoints {
     return (await this.database.readGroup('log')).keys();
   }
 
+  /** The logs that may have lost records, which only opening them can tell. */
+  async readDoubtedLogIds(): Promise<Iterable<string>> {
+    return (await this.database.readGroup('doubt')).keys();
+  }
+
   readJournalLedger(): Promise<LedgerEntries> {
     return this.database.readGroup('journal');
   }

@@ -224,6 +224,11 @@ class LogDisks implements LogManager {
     for (const disk of this.disks) disk.deleted.removeCopiesOf(topicId);
   }
 
+  async suspectLogs(): Promise<ReadonlySet<string>> {
+    const doubted = await Promise.all(this.disks.map(({ checkpoints }) => checkpoints.readDoubtedLogIds()));
+    return new Set([...this.managersOfLost.keys(), ...doubted.flatMap((ids) => [...ids])]);
+  }
+
   keptCopies(): readonly LogCopy[] {
     return this.disks.flatMap((disk) => [...disk.deleted.setAside.kept.values()]);
   }
