@@ -5,7 +5,7 @@ import path from 'node:path';
 import { silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { ConnectWorker } from '@barnabas/connect';
-import type { Connector } from '@barnabas/connect';
+import type { Connector, ConnectorConfig } from '@barnabas/connect';
 import { basic, SecuredNode } from '../support/secured-node.js';
 import { until } from '../support/until.js';
 
@@ -27,12 +27,13 @@ afterAll(async () => {
 const delivered = new Map<string, string[]>();
 const sink: Connector = {
   type: 'sink',
+  version: '1',
   config: [],
   taskConfigs: async (config) => [config],
   createTask: () => {
     let [name, secret] = ['', ''];
     return {
-      start: async (config) => {
+      start: async (config: ConnectorConfig) => {
         name = config['name'] ?? '';
         secret = config['password'] ?? fs.readFileSync(config['ssl.truststore.location'] ?? '', 'utf8');
       },
