@@ -41,6 +41,16 @@ const FAULTS: ReadonlySet<ClusterFault> = new Set([
   'election',
 ] as const);
 
+/** Brokers that share a machine must know that (docs/protocols/destruction.md). A controller need not. */
+function placeRoles(rng: Rng, brokers: number): Pick<ClusterPlan, 'machines' | 'areMachinesNamed'> {
+  const areMachinesNamed = rng.chance(0.5);
+  const ids = Array.from({ length: brokers }, (_, index) => index + 1);
+  const places = ids.map((id) => [`broker-${id}`, `machine-${areMachinesNamed ? rng.between(1, 4) : id}`] as const);
+  const machines = { ...Object.fromEntries(places), 'controller-1': `machine-${rng.between(1, 5)}` };
+  // Nothing can correct the clock of the only machine.
+  return new Set(Object.values(machines)).size > 1 ? { machines, areMachinesNamed } : placeRoles(rng, brokers);
+}
+
 export function planCleanup(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
   const base = planCluster(rng, needs);
   const voters = base.controllerConfig['controller.quorum.voters']?.slice(0, 1) ?? [];
@@ -54,10 +64,12 @@ export function planCleanup(rng: Rng, needs: readonly RunRequirement[]): Cluster
     isDeletable: false,
     config: { 'min.insync.replicas': '2', 'segment.bytes': '1048576', ...config },
   });
+  const brokers = rng.pick([3, 4]);
   return {
     ...base,
     controllers: 1,
-    brokers: rng.pick([3, 4]),
+    brokers,
+    ...placeRoles(rng, brokers),
     producers: 0,
     consumers: 0,
     topics: [

@@ -35,6 +35,7 @@ export const cleanupScenario: Scenario = {
     'brokers away beyond retention': 30,
     'outages of the remote store': 10,
     'wrong clocks': 10,
+    'wrong clocks that nodes share': 2,
   },
   run: (options: RunOptions) => run('cleanup', options, () => new CleanupRun(options)),
 };

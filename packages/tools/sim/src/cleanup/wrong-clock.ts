@@ -1,6 +1,6 @@
 /**
- * One machine of a run, a broker or the controller, has a clock that is at times 30 days ahead or behind. The clock
- * jumps while the node runs, and the other faults restart the node with it.
+ * One machine of a run has a clock that is at times 30 days ahead or behind. The clock jumps while its nodes run, and
+ * the other faults restart them with it.
  *
  *   clock   no node deletes data that has not expired by the true time
  */
@@ -12,15 +12,18 @@ const ERROR_MS = 30 * 24 * 3_600_000;
 
 export function injectWrongClock(world: CleanupWorld): void {
   const { rng, scheduler, counters, trace } = world;
-  const node = rng.pick(world.nodes);
+  const machineOf = ({ name }: { readonly name: string }): string => world.plan.machines?.[name] ?? name;
+  const machine = machineOf(rng.pick(world.nodes));
+  const nodes = world.nodes.filter((node) => machineOf(node) === machine);
   const aheadMs = rng.pick([ERROR_MS, ERROR_MS, -ERROR_MS]);
   const schedule = (): void =>
     world.scheduleFault(rng.between(0, 6000), 'a clock jumps', () => {
-      trace.note(`  the clock of ${node.name} is ${aheadMs} ms ahead`);
+      trace.note(`  the clock of ${machine} is ${aheadMs} ms ahead`);
       counters.count('wrong clocks');
-      node.clock.set(aheadMs);
+      if (nodes.length > 1) counters.count('wrong clocks that nodes share');
+      for (const { clock } of nodes) clock.set(aheadMs);
       scheduler.after(rng.between(500, 12_000), 'a clock is corrected', () => {
-        node.clock.set(0);
+        for (const { clock } of nodes) clock.set(0);
         schedule();
       });
     });

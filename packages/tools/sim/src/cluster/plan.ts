@@ -68,6 +68,10 @@ export interface ClusterPlan {
   readonly diskTimeoutMs?: number;
   /** The maximum drift of a machine's clock, as a fraction. */
   readonly maxDrift: number;
+  /** The machine of each node, by the node's name. Nodes on one machine share a clock. Default: each has its own. */
+  readonly machines?: Readonly<Record<string, string>>;
+  /** Whether nodes know their machines. Otherwise each takes its own name for it, as in a container. */
+  readonly areMachinesNamed?: boolean;
   readonly network: NetworkPlan;
   readonly load: LoadPlan;
   readonly idleCloseMs: number;

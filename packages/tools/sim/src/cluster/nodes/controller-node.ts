@@ -35,7 +35,7 @@ export class ControllerNode extends RoleNode {
   protected make({ environment, connector, files }: ProcessDependencies): Role {
     const { plan, bug } = this.env;
     return createController({
-      config: { ...plan.controllerConfig, ...bug.controllerConfig, 'node.id': this.id },
+      config: { ...plan.controllerConfig, ...bug.controllerConfig, ...this.machineConfig, 'node.id': this.id },
       environment,
       connector,
       store: files,

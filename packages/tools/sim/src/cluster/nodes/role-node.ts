@@ -73,6 +73,13 @@ export abstract class RoleNode {
     return `${this.kind}-${this.id}`;
   }
 
+  /** The node's value of barnabas.machine. */
+  protected get machineConfig(): { readonly 'barnabas.machine'?: string } {
+    const { machines, areMachinesNamed } = this.env.plan;
+    const machine = machines?.[this.name];
+    return machine === undefined ? {} : { 'barnabas.machine': areMachinesNamed === true ? machine : this.name };
+  }
+
   get isDown(): boolean {
     return this.#process === undefined;
   }
