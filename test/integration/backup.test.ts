@@ -212,6 +212,68 @@ test('a damaged segment affects only its topic, and the next backup replaces it'
   expect(await readAll(nodes.client(fresh), 'other', 2)).toHaveLength(1);
 }, 240_000);
 
+test('a generation has no record that compaction or a deletion has removed, whatever the settings are now', async () => {
+  const node = await nodes.start({
+    name: 'old',
+    config: { ...CONFIG, 'log.cleaner.backoff.ms': 50, 'log.retention.check.interval.ms': 50 },
+  });
+  const [address, directory, client] = [node.bootstrap ?? '', nodes.directory('backup'), nodes.client(node)];
+  const admin = client.admin();
+  await admin.createTopics(['users', 'events'].map((name) => ({ name, partitions: 1 })));
+  const producer = client.producer();
+  for (const topic of ['users', 'events'])
+    for (const key of ['ann', 'bob']) await producer.send({ topic, key, value: `private-${key}` });
+  await run(address, 'backup', 'create', directory);
+  const configure = (settings: Record<string, string>) =>
+    admin.incrementalAlterConfigs([
+      {
+        resource: { type: 'topic', name: 'users' },
+        ops: Object.entries(settings).map(([key, value]) => ({ key, value })),
+      },
+    ]);
+  await configure({ 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '100' });
+  await producer.send({ topic: 'users', key: 'ann', value: null });
+  await until(async () => !(await readAll(client, 'users', 1)).some(({ value }) => value === 'private-ann'));
+  await configure({ 'cleanup.policy': 'delete' });
+  await admin.deleteRecords([{ topic: 'events', partition: 0, beforeOffset: 1 }]);
+  await run(address, 'backup', 'create', directory);
+  const manifest = readFileSync(path.join(directory, 'backup.json'), 'utf8');
+  const used = segmentFiles(directory).filter((file) => manifest.includes(path.basename(file)));
+  expect(used.map((file) => readFileSync(file, 'latin1').match(/private-(ann|bob)/g))).toEqual([
+    ['private-bob'],
+    ['private-bob'],
+  ]);
+}, 240_000);
+
+test('an unavailable partition fails the backup, keeps its copy, and does not stop the others', async () => {
+  let node = await nodes.start({ name: 'old', config: CONFIG });
+  const directory = nodes.directory('backup');
+  await run(node.bootstrap ?? '', 'topics', 'create', 'orders', '--partitions', '2');
+  await send(nodes.client(node), 0, 2);
+  await run(node.bootstrap ?? '', 'backup', 'create', directory);
+  await send(nodes.client(node), 2, 4);
+  await nodes
+    .client(node)
+    .admin()
+    .alterGroupOffsets(
+      'g',
+      [0, 1].map((partition) => ({ topic: 'orders', partition, offset: 2 })),
+    );
+  await nodes.stop('old');
+  const logs = path.join(nodes.directory('old'), 'broker');
+  rmSync(path.join(logs, readdirSync(logs).find((name) => name.startsWith('orders-1.')) ?? 'missing'), {
+    recursive: true,
+  });
+  node = await nodes.start({ name: 'old', config: CONFIG });
+  const partial = await command(['backup', 'create', directory], { bootstrap: node.bootstrap ?? '' });
+  expect(partial).toMatchObject({ code: 1, err: expect.stringMatching(/Generation 2 is incomplete.*orders-1/) });
+  const fresh = await nodes.start({ name: 'fresh', config: CONFIG });
+  const restored = await command(['backup', 'restore', directory], { bootstrap: fresh.bootstrap ?? '' });
+  expect(restored).toMatchObject({ code: 0, err: expect.stringContaining('orders-1 was unavailable') });
+  expect((await readAll(nodes.client(fresh), 'orders', 2)).map(({ value }) => value).sort()).toEqual(['0', '1', '2']);
+  expect((await nodes.client(fresh).admin().listGroupOffsets('g')).map(({ offset }) => offset)).toEqual([2, 1]);
+}, 240_000);
+
 test('a restore warns if retention is about to delete the restored records', async () => {
   const node = await nodes.start({ name: 'old', config: CONFIG });
   const [bootstrap, directory] = [node.bootstrap ?? '', nodes.directory('backup')];

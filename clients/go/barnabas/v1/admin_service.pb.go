@@ -3320,9 +3320,12 @@ type DescribeReplicasResult struct {
 	SizeBytes *int64 `protobuf:"varint,11,opt,name=size_bytes,json=sizeBytes,proto3,oneof" json:"size_bytes,omitempty"`
 	// Set if the partition is readable but rejects writes because its leader's disk is full. Absent if it accepts writes,
 	// or if `error` is set.
-	WriteError    *Error `protobuf:"bytes,12,opt,name=write_error,json=writeError,proto3,oneof" json:"write_error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	WriteError *Error `protobuf:"bytes,12,opt,name=write_error,json=writeError,proto3,oneof" json:"write_error,omitempty"`
+	// Compaction has removed the superseded records below this offset in the leader's log. 0 if it has never run, and
+	// absent if unknown.
+	CompactedOffset *int64 `protobuf:"varint,13,opt,name=compacted_offset,json=compactedOffset,proto3,oneof" json:"compacted_offset,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DescribeReplicasResult) Reset() {
@@ -3437,6 +3440,13 @@ func (x *DescribeReplicasResult) GetWriteError() *Error {
 		return x.WriteError
 	}
 	return nil
+}
+
+func (x *DescribeReplicasResult) GetCompactedOffset() int64 {
+	if x != nil && x.CompactedOffset != nil {
+		return *x.CompactedOffset
+	}
+	return 0
 }
 
 // The progress of a mirror partition, as seen by its leader.
@@ -8200,7 +8210,7 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x17DescribeReplicasRequest\x124\n" +
 	"\x06topics\x18\x01 \x03(\v2\x1c.barnabas.v1.TopicPartitionsR\x06topics\"Y\n" +
 	"\x18DescribeReplicasResponse\x12=\n" +
-	"\aresults\x18\x01 \x03(\v2#.barnabas.v1.DescribeReplicasResultR\aresults\"\xa1\x04\n" +
+	"\aresults\x18\x01 \x03(\v2#.barnabas.v1.DescribeReplicasResultR\aresults\"\xe6\x04\n" +
 	"\x16DescribeReplicasResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -8216,10 +8226,12 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\v \x01(\x03H\x01R\tsizeBytes\x88\x01\x01\x128\n" +
 	"\vwrite_error\x18\f \x01(\v2\x12.barnabas.v1.ErrorH\x02R\n" +
-	"writeError\x88\x01\x01B\t\n" +
+	"writeError\x88\x01\x01\x12.\n" +
+	"\x10compacted_offset\x18\r \x01(\x03H\x03R\x0fcompactedOffset\x88\x01\x01B\t\n" +
 	"\a_mirrorB\r\n" +
 	"\v_size_bytesB\x0e\n" +
-	"\f_write_error\"\xc2\x01\n" +
+	"\f_write_errorB\x13\n" +
+	"\x11_compacted_offset\"\xc2\x01\n" +
 	"\x0eMirrorProgress\x12*\n" +
 	"\x11source_end_offset\x18\x01 \x01(\x03R\x0fsourceEndOffset\x12\x10\n" +
 	"\x03lag\x18\x02 \x01(\x03R\x03lag\x12\x15\n" +

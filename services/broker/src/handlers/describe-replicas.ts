@@ -37,12 +37,12 @@ export function localReplicas({ brokerId, driver, clock, timers, mirror }: Descr
       return rejectedResult(topic, partition, replica, lost);
     }
     const progress = mirror?.(replica);
-    const sizeBytes = driver()?.openedLog(replica)?.sizeInBytes;
+    const log = driver()?.openedLog(replica);
     const writeError = driver()?.writeError(replica);
     return {
       ...described(replica, clock.monotonic()),
       ...(progress && { mirror: progress }),
-      ...(sizeBytes !== undefined && { sizeBytes }),
+      ...(log !== undefined && { sizeBytes: log.sizeInBytes, compactedOffset: log.compactedTo }),
       ...(writeError !== undefined && { writeError: errorToProto(writeError) }),
     };
   };

@@ -150,6 +150,8 @@ export interface PartitionReplicas extends TopicPartition {
   readonly mirror?: MirrorProgress | undefined;
   /** The size of the leader's log; absent if unknown. */
   readonly sizeBytes?: number | undefined;
+  /** Compaction has removed the superseded records below this offset in the leader's log; absent if unknown. */
+  readonly compactedOffset?: number | undefined;
   /** Set if the partition is readable but rejects writes, because its leader's disk is full. */
   readonly writeError?: BarnabasError | undefined;
   /** The error if the leader could not be queried. */

@@ -116,8 +116,10 @@ export class BackupDirectory {
     }
   }
 
-  async writeSegment(batches: Buffer, endOffset: number): Promise<Segment> {
+  /** `intact` has the hashes of segments that need not be written again. */
+  async writeSegment(batches: Buffer, endOffset: number, intact?: ReadonlySet<string>): Promise<Segment> {
     const hash = hashOf(batches);
+    if (intact?.has(hash) === true) return { hash, bytes: batches.length, endOffset };
     await this.#objects.put(segmentName(hash), batches).catch((error: unknown) => {
       throw this.#cannotWrite(error);
     });

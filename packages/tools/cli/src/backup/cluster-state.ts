@@ -123,6 +123,57 @@ export async function shareGroupsOf(admin: Admin, topics: ReadonlySet<string>): 
   );
 }
 
+/** Moves the positions back that lie beyond a partition's copy. They would skip the records written after a restore. */
+export function withinCopies(
+  { groups, shareGroups }: Pick<ClusterState, 'groups' | 'shareGroups'>,
+  topics: readonly {
+    readonly name: string;
+    readonly partitions: readonly { readonly endOffset: number; readonly wasUnavailable?: boolean | undefined }[];
+  }[],
+): Pick<ClusterState, 'groups' | 'shareGroups'> {
+  const byName = new Map(topics.map(({ name, partitions }) => [name, partitions]));
+  const limitOf = ({ topic, partition }: { readonly topic: string; readonly partition: number }): number => {
+    const copy = byName.get(topic)?.[partition];
+    return copy?.wasUnavailable === true ? copy.endOffset : Infinity;
+  };
+  const limited = <T extends { topic: string; partition: number; startOffset: number }>(start: T): T => ({
+    ...start,
+    startOffset: Math.min(start.startOffset, limitOf(start)),
+  });
+  const limitedState = (text: string): string => {
+    const state = v1.ShareGroupState.decode(Buffer.from(text, 'base64'));
+    const partitions = state.partitions.map((one) =>
+      limitOf(one) === Infinity ? one : { ...limited(one), pages: [] },
+    );
+    return Buffer.from(v1.ShareGroupState.encode({ ...state, partitions }).finish()).toString('base64');
+  };
+  return {
+    groups: groups.map(({ groupId, offsets }) => ({
+      groupId,
+      offsets: offsets.map((one) => ({ ...one, offset: Math.min(one.offset, limitOf(one)) })),
+    })),
+    shareGroups: shareGroups.map(({ starts, state, ...group }) => ({
+      ...group,
+      starts: starts.map(limited),
+      ...(state !== undefined && { state: limitedState(state) }),
+    })),
+  };
+}
+
+const RECORDS_PER_PAGE = 256;
+
+/** The number of a queue's records in these topics that are finished, although an earlier one is not. */
+export function finishedAhead(state: string, topics: ReadonlySet<string>): number {
+  let finished = 0;
+  for (const { topic, startOffset, pages } of v1.ShareGroupState.decode(Buffer.from(state, 'base64')).partitions) {
+    for (const { page, finished: bitmap } of topics.has(topic) ? pages : []) {
+      for (let bit = Math.max(0, startOffset - page * RECORDS_PER_PAGE); bit < bitmap.length * 8; bit++)
+        finished += ((bitmap[bit >> 3] ?? 0) >> (bit & 7)) & 1;
+    }
+  }
+  return finished;
+}
+
 /**
  * Runs while all topics are still mirrors. The groups are restored as copies, so they write no dead letters before the
  * topics are writable.

@@ -1,6 +1,9 @@
 /**
  * Copies one partition into segments. It builds on the previous generation's segments if the cluster's log still
- * continues them, and otherwise copies the whole partition again.
+ * continues them and has removed nothing from them, and otherwise reads the whole partition again.
+ *
+ * Invariant:
+ *   BAK5  a copy has no record that the log had removed before the copy began
  */
 import { FetchSession, removedTransactions, transactionsAtGap } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
@@ -13,6 +16,8 @@ import type { PartitionBackup } from './generation.js';
 const MiB = 1024 * 1024;
 const SEGMENT_BYTES = 8 * MiB;
 export const STALL_TIMEOUT_MS = 60_000;
+/** A copy that is read again ends its segments where the previous one did, unless they have become this small. */
+const MIN_SEGMENT_BYTES = MiB;
 const MAX_WHOLE_COPIES = 5;
 /** A log whose end was lost skips at least this many offsets, with empty batches. */
 const MIN_SKIPPED_OFFSETS = 100_000_000;
@@ -33,32 +38,75 @@ export interface PartitionCopy {
   readonly endOffset: number;
   /** The partition in the previous generation, if its segments are intact. */
   readonly previous: PartitionBackup | undefined;
+  /** The topic is compacted, or was when some of its records were written. */
   readonly isCompacted: boolean;
-  /** The previous generation is older than delete.retention.ms. */
-  readonly mayHaveMissedTombstones: boolean;
+  /** How far compaction has come in the leader's log. Undefined if its release does not report that. */
+  readonly compactedOffset: number | undefined;
+  /** Asks the leader again. */
+  readonly currentOffsets: () => Promise<{
+    readonly compactedOffset?: number | undefined;
+    readonly highWatermark: number;
+  }>;
   /** Called if the log has lost records of `previous`. It throws to end the copy. */
   readonly onLoss: () => void;
 }
 
 export async function copyPartition(copy: PartitionCopy): Promise<PartitionBackup> {
-  const { previous, startOffset, endOffset } = copy;
+  const { compactedOffset } = copy;
+  const backup = (await copyIncrementally(copy)) ?? (await copyWhole(copy));
+  return compactedOffset === undefined || compactedOffset === 0 ? backup : { ...backup, compactedOffset };
+}
+
+/** Returns undefined if the previous generation's segments cannot be continued. */
+async function copyIncrementally(copy: PartitionCopy): Promise<PartitionBackup | undefined> {
+  const { previous, startOffset, endOffset, compactedOffset } = copy;
   if (previous !== undefined && Math.max(startOffset, previous.startOffset) < previous.endOffset) {
     try {
       const fate = endOffset < previous.endOffset ? 'lost' : await fateOfLastBatch(copy, previous);
       if (fate === 'lost') copy.onLoss();
-      if (fate === 'kept' && previous.startOffset <= startOffset) {
-        const extended = await extend(copy, previous);
+      const hasRemoved =
+        copy.isCompacted && (compactedOffset === undefined || compactedOffset !== (previous.compactedOffset ?? 0));
+      if (fate === 'kept' && previous.startOffset <= startOffset && !hasRemoved) {
+        const extended = await extend(copy, await withoutDeletedRecords(copy, previous));
         // A gap may have been a tombstone for a record in the earlier segments.
-        if (extended && !(extended.hasGaps && copy.isCompacted && copy.mayHaveMissedTombstones)) return extended.backup;
+        if (extended && !(extended.hasGaps && copy.isCompacted)) return extended.backup;
       }
     } catch (error) {
       if (!(error instanceof BarnabasError) || error.facts?.['divergingOffset'] === undefined) throw error;
       copy.onLoss();
     }
   }
+  return undefined;
+}
+
+/** Reads the segment again in which the log now starts. */
+async function withoutDeletedRecords(copy: PartitionCopy, previous: PartitionBackup): Promise<PartitionBackup> {
+  const { startOffset } = copy;
+  const [first, ...rest] = previous.segments.filter(({ endOffset }) => endOffset > startOffset);
+  const isAtBoundary =
+    startOffset === previous.startOffset || previous.segments.some(({ endOffset }) => endOffset === startOffset);
+  if (first === undefined || isAtBoundary) return previous;
+  const head = await extend({ ...copy, endOffset: first.endOffset }, emptyCopy(startOffset));
+  return head === undefined ? previous : { ...previous, segments: [...head.backup.segments, ...rest] };
+}
+
+export const emptyCopy = (offset: number): PartitionBackup => ({
+  startOffset: offset,
+  endOffset: offset,
+  segments: [],
+});
+
+async function copyWhole(copy: PartitionCopy): Promise<PartitionBackup> {
+  let copied: Awaited<ReturnType<typeof extend>>;
+  let { endOffset } = copy;
   for (let attempt = 0; attempt < MAX_WHOLE_COPIES; attempt++) {
-    const whole = await extend(copy, { startOffset, endOffset: startOffset, segments: [] });
-    if (whole !== undefined) return whole.backup;
+    copied = await extend({ ...copy, endOffset }, copied?.backup ?? emptyCopy(copy.startOffset));
+    if (copied === undefined) continue;
+    if (!copied.hasGaps || !copy.isCompacted) return copied.backup;
+    // A key whose record was removed in favor of one after the copy's end would be missing.
+    const { compactedOffset = 0, highWatermark } = await copy.currentOffsets();
+    if (compactedOffset <= copied.backup.endOffset) return copied.backup;
+    endOffset = highWatermark;
   }
   throw new CliError(
     `Compaction overtook the copy of ${copy.place.topic}-${copy.place.partition} ${MAX_WHOLE_COPIES} times. Run the backup again, or raise the topic's min.compaction.lag.ms.`,
@@ -95,8 +143,13 @@ async function extend(
   const open = new Map(base.openTransactions?.map((one) => [one.producerId, one]));
   const pending: Buffer[] = [];
   let pendingBytes = 0;
+  const earlier = copy.previous?.segments ?? [];
+  const [intact, earlierEnds] = [
+    new Set(earlier.map(({ hash }) => hash)),
+    new Set(earlier.map((one) => one.endOffset)),
+  ];
   const flush = async (): Promise<void> => {
-    segments.push(await directory.writeSegment(Buffer.concat(pending.splice(0)), endOffset));
+    segments.push(await directory.writeSegment(Buffer.concat(pending.splice(0)), endOffset, intact));
     pendingBytes = 0;
   };
   for await (const { header, bytes, firstOf } of readBatches(copy, endOffset, lastBatch?.leaderEpoch ?? -1)) {
@@ -116,7 +169,7 @@ async function extend(
     lastBatch = { crc, leaderEpoch, recordCount };
     pending.push(bytes);
     pendingBytes += bytes.length;
-    if (pendingBytes >= SEGMENT_BYTES) await flush();
+    if (pendingBytes >= (earlierEnds.has(endOffset) ? MIN_SEGMENT_BYTES : SEGMENT_BYTES)) await flush();
   }
   if (pendingBytes > 0) await flush();
   const backup = { startOffset, endOffset: Math.max(endOffset, copy.endOffset), segments, lastBatch };
@@ -139,7 +192,8 @@ async function* readBatches(
   const interrupt = (): void => push(new CliError('Interrupted before the copy was complete', EXIT_INTERRUPTED));
   const stall = (): void =>
     push(
-      new CliError(
+      new BarnabasError(
+        'REQUEST_TIMED_OUT',
         `The copy of ${place.topic}-${place.partition} has stalled. Check it with "barnabas topics describe --unavailable".`,
       ),
     );

@@ -13,13 +13,15 @@ import { isRestoreLink } from '@barnabas/protocol';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
 import type { BackupDirectory } from './backup-directory.js';
-import { limitsOf, positionsOf, rulesOf, settingsOf, shareGroupsOf } from './cluster-state.js';
-import { copyTopics } from './copy-topics.js';
+import { limitsOf, positionsOf, rulesOf, settingsOf, shareGroupsOf, withinCopies } from './cluster-state.js';
+import { copyTopics, unavailability } from './copy-topics.js';
 import { expireGenerations } from './expiry.js';
 import { DEFAULT_KEEP_MS, segmentsOf } from './generation.js';
 import type { Generation } from './generation.js';
 import { upgradeLegacy } from './legacy-backup.js';
 import { LINK } from './restore-link.js';
+
+const MAX_SHOWN = 5;
 
 export interface BackupOptions {
   readonly adopt: boolean;
@@ -57,7 +59,16 @@ export async function createBackup(
   const users = await options.users();
   const listed = (await admin.listTopics()).filter(({ name }) => !unfinished.has(name));
   const names = new Set(listed.map(({ name }) => name));
-  const [groups, shareGroups] = [await positionsOf(admin, names), await shareGroupsOf(admin, names)];
+  const missed: string[] = [];
+  const onUnavailable = (what: string, { message }: Error): void => void missed.push(`${what} (${message})`);
+  const orPrevious =
+    <T>(what: string, earlier: T[] = []) =>
+    (error: unknown): T[] => {
+      onUnavailable(what, unavailability(error));
+      return earlier;
+    };
+  const groups = await positionsOf(admin, names).catch(orPrevious('the offsets of groups', previous?.groups));
+  const shareGroups = await shareGroupsOf(admin, names).catch(orPrevious('the state of queues', previous?.shareGroups));
   const takenAt = new Date().toISOString();
   const topicsWithLoss = new Set<string>();
   const onLoss = (topic: string, partition: number): void => {
@@ -68,7 +79,7 @@ export async function createBackup(
     }
     topicsWithLoss.add(topic);
   };
-  const topics = await copyTopics({ context, client, directory, previous, onLoss }, listed);
+  const topics = await copyTopics({ context, client, directory, previous, onLoss, onUnavailable }, listed);
   const isRestored = (name: string): boolean =>
     names.has(name) &&
     restored.some(({ topic, link, clusters }) => topic === name && link === LINK && clusters.at(-1) === previous?.id);
@@ -86,8 +97,7 @@ export async function createBackup(
     pinned: [...(previous?.pinned ?? []), ...(isLastCopy ? [previous.number] : [])],
     keyName: directory.keyName,
     users,
-    groups,
-    shareGroups,
+    ...withinCopies({ groups, shareGroups }, topics),
     ...(await limitsOf(admin, groups)),
     clusterSettings: await settingsOf(admin, { type: 'broker', name: '' }, 'DYNAMIC_DEFAULT_BROKER_CONFIG'),
     rules: await rulesOf(client),
@@ -103,6 +113,13 @@ export async function createBackup(
     );
   }
   for (const note of await expireGenerations(directory)) context.note(note);
+  if (missed.length > 0) {
+    const shown =
+      missed.length > MAX_SHOWN ? [...missed.slice(0, MAX_SHOWN), `${missed.length - MAX_SHOWN} more`] : missed;
+    throw new CliError(
+      `Generation ${generation.number} is incomplete. Everything else is saved, but these were unavailable, and keep their copy from the previous generation if there is one: ${shown.join('; ')}. Check "barnabas cluster health", and run the backup again.`,
+    );
+  }
   return generation;
 }
 

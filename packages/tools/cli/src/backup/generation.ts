@@ -25,6 +25,10 @@ const partition = z.object({
   segments: z.array(segment),
   /** The next backup looks for this batch in the cluster before it builds on these segments. */
   lastBatch: z.object({ crc: z.number(), leaderEpoch: z.number(), recordCount: z.number() }).optional(),
+  /** The leader's `compactedOffset` when the copy began. Once that changes, the segments have removed records. */
+  compactedOffset: z.number().optional(),
+  /** The partition was unavailable, so this is the previous generation's copy, or empty. */
+  wasUnavailable: z.boolean().optional(),
   /** The transactions of a compacted topic that are open at `endOffset`. */
   openTransactions: z.array(z.object({ producerId: z.number(), firstOffset: z.number() })).optional(),
   /** The logs that the partition continued, if it was a mirror or restored. A restored partition continues them too. */

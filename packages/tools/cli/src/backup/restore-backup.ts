@@ -7,7 +7,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
 import { count } from '../text/quantities.js';
-import { brokerChangesOf, changesOf, restoreShareGroups } from './cluster-state.js';
+import { brokerChangesOf, changesOf, finishedAhead, restoreShareGroups } from './cluster-state.js';
 import type { Generation } from './generation.js';
 import { createMirror, LINK, removeLink, setLink, waitForRecords } from './restore-link.js';
 import type { RecordSource, RestoredTopic } from './restore-link.js';
@@ -53,6 +53,14 @@ export async function restoreBackup(
   await restorePositions(context, admin, generation, names, restoresCluster);
   if (complete.length > 0) await admin.alterMirrors(link, 'promote', { topics: complete.map(({ target }) => target) });
   await reportReplication(context, admin, plan);
+  for (const { name, partitions } of complete) {
+    for (const [partition, { wasUnavailable, endOffset }] of partitions.entries()) {
+      if (wasUnavailable !== true) continue;
+      context.note(
+        `${name}-${partition} was unavailable during this backup, so it lacks any records from offset ${endOffset} on.`,
+      );
+    }
+  }
   const damaged = pending.filter((topic) => !complete.includes(topic));
   if (damaged.length > 0) {
     const problems = damaged.map(({ name, target }) => `${target} (${source.damageOf(name)})`).join(', ');
@@ -84,9 +92,16 @@ async function restorePositions(
     const copies = offsets.filter(({ topic }) => topics.has(topic)).map((offset) => ({ ...offset, mirrored: true }));
     if (copies.length > 0) await admin.alterGroupOffsets(groupId, copies).catch(unlessActive(groupId));
   }
-  for (const { groupId, starts } of restoresCluster ? [] : shareGroups) {
+  for (const { groupId, starts, state } of shareGroups) {
     const own = starts.filter(({ topic }) => topics.has(topic));
-    if (own.length > 0) await admin.shareGroups().alterOffsets(groupId, own).catch(unlessActive(groupId));
+    // The restore of a cluster has written the complete state, if the backup has it.
+    if (own.length === 0 || (restoresCluster && state !== undefined)) continue;
+    if (!restoresCluster) await admin.shareGroups().alterOffsets(groupId, own).catch(unlessActive(groupId));
+    const finished = state === undefined ? undefined : finishedAhead(state, topics);
+    if (finished === 0) continue;
+    context.note(
+      `Queue ${groupId} resumes at its first unfinished job, so ${finished === undefined ? 'the jobs that were finished after it' : count(finished, 'finished job')} will run again.`,
+    );
   }
 }
 

@@ -661,7 +661,14 @@ export interface DescribeReplicasResult {
    * Set if the partition is readable but rejects writes because its leader's disk is full. Absent if it accepts writes,
    * or if `error` is set.
    */
-  writeError?: Error | undefined;
+  writeError?:
+    | Error
+    | undefined;
+  /**
+   * Compaction has removed the superseded records below this offset in the leader's log. 0 if it has never run, and
+   * absent if unknown.
+   */
+  compactedOffset?: number | undefined;
 }
 
 /** The progress of a mirror partition, as seen by its leader. */
@@ -4562,6 +4569,7 @@ function createBaseDescribeReplicasResult(): DescribeReplicasResult {
     mirror: undefined,
     sizeBytes: undefined,
     writeError: undefined,
+    compactedOffset: undefined,
   };
 }
 
@@ -4602,6 +4610,9 @@ export const DescribeReplicasResult = {
     }
     if (message.writeError !== undefined) {
       Error.encode(message.writeError, writer.uint32(98).fork()).ldelim();
+    }
+    if (message.compactedOffset !== undefined) {
+      writer.uint32(104).int64(message.compactedOffset);
     }
     return writer;
   },
@@ -4697,6 +4708,13 @@ export const DescribeReplicasResult = {
 
           message.writeError = Error.decode(reader, reader.uint32());
           continue;
+        case 13:
+          if (tag !== 104) {
+            break;
+          }
+
+          message.compactedOffset = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4727,6 +4745,7 @@ export const DescribeReplicasResult = {
     message.writeError = (object.writeError !== undefined && object.writeError !== null)
       ? Error.fromPartial(object.writeError)
       : undefined;
+    message.compactedOffset = object.compactedOffset ?? undefined;
     return message;
   },
 };
