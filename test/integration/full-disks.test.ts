@@ -26,6 +26,20 @@ const startBroker = (id: number, isFull: boolean) =>
     },
   });
 
+test("a thin client gets a full disk's own error", async () => {
+  await startBroker(2, true);
+  await nodes
+    .client(first)
+    .admin()
+    .createTopics([{ name: 't', assignments: [[2]] }]);
+  const response = await fetch(`http://127.0.0.1:${first.http?.port}/v1/topics/t/records`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ records: [{ value: 'x' }] }),
+  });
+  expect(await response.text()).toMatch(/KAFKA_STORAGE_ERROR.*is full/s);
+});
+
 test('a leader with a full disk gives up leadership, and leads again once it has free space', async () => {
   await startBroker(2, true);
   await startBroker(3, false);

@@ -10,7 +10,7 @@
 import { BarnabasError, forEachBatch, isSequenceGap, v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../../cluster/cluster-router.js';
 import { MAX_IN_FLIGHT_WITH_IDEMPOTENCE } from '../../options/producer-options.js';
-import { PersistentErrors, isFailure, mayHaveBeenAppended, possiblyAppended } from './outbound.js';
+import { PersistentErrors, isFailure, possiblyAppended } from './outbound.js';
 import type { AppendResult, BatchSize, OutboundBatch, WireCondition } from './outbound.js';
 import { PartitionSender } from './partition-sender.js';
 import type { BatchFeed, Verdict } from './partition-sender.js';
@@ -176,8 +176,7 @@ class ForwardFeed implements BatchFeed<ForwardedBatch> {
     if (isOwnGap || (error.retriable && canResend && !isForClient)) return { kind: 'retry' };
     // A conflict is definite, because a leader detects a duplicate before it checks the condition.
     if (error.errorName === 'APPEND_CONFLICT') return { kind: 'fail', error };
-    const isClear = !mayHaveBeenAppended(error);
-    return { kind: 'fail', error: batch.isUncertain && isClear ? possiblyAppended(error) : error };
+    return { kind: 'fail', error: batch.isUncertain ? possiblyAppended(error) : error };
   }
 
   expire(nowMs: number): number {

@@ -57,8 +57,9 @@ export function mayHaveBeenAppended(error: BarnabasError): boolean {
   return error.action === 'retry-if-idempotent' || error.action === 'report';
 }
 
-/** Wraps an error for a client that would treat a definite rejection as proof that its batch is in no log. */
+/** Wraps a definite rejection, which a client would treat as proof that its batch is in no log. */
 export function possiblyAppended(error: BarnabasError): BarnabasError {
+  if (mayHaveBeenAppended(error)) return error;
   return new BarnabasError(
     'NETWORK_EXCEPTION',
     `The previous leader did not respond, so the batch may have been written. The new leader returned: ${error.message}`,
