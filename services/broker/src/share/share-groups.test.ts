@@ -1,4 +1,5 @@
 /** Share groups through the RPCs of one broker: delivery, redelivery and dead letters. */
+import { STORAGE_VERSION } from '@barnabas/metadata';
 import { until } from '../../../../test/support/until.js';
 import { MemoryBudget, ReadAheadMemory, silentLogger, VirtualTime } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
@@ -367,6 +368,8 @@ test('a share group appends a released record again if retention could delete it
 });
 
 describe('large records', () => {
+  // The journal and value files would copy each record several times more.
+  beforeEach(() => broker.controller.setFeatureLevel(STORAGE_VERSION, 0));
   const COUNT = 40;
   const VALUE = 'x'.repeat(500_000);
   const readBytes = (): number => broker.metrics.total('barnabas_log_read_bytes_total');

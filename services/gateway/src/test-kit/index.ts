@@ -2,6 +2,7 @@
 import { deferred, present, silentLogger } from '@barnabas/common';
 import type { Timer, Timers, VirtualTime } from '@barnabas/common';
 import { PrometheusMetrics, systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
+import { STORAGE_VERSION } from '@barnabas/metadata';
 import type { MetadataSource } from '@barnabas/metadata';
 import { BatchBuilder, v1 } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -32,8 +33,10 @@ class ReplaceableTimers implements Timers {
 async function startBackend(brokers: number, controllerConfig?: Readonly<Record<string, unknown>>) {
   const timers = new ReplaceableTimers();
   const cluster = await MemoryCluster.start(controllerConfig, new LocalNetwork(timers));
-  for (let id = 1; id <= brokers; id += 1)
-    await new MemoryBroker(cluster, id, { config: { 'message.max.bytes': 10_000_000 } }).start();
+  // A gateway cannot tell how a broker stores records, and the journal and value files would copy them again.
+  await cluster.controller.setFeatureLevel(STORAGE_VERSION, 0);
+  const config = { 'message.max.bytes': 10_000_000 };
+  for (let id = 1; id <= brokers; id += 1) await new MemoryBroker(cluster, id, { config }).start();
   return { cluster, timers };
 }
 

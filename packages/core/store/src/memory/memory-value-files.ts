@@ -26,7 +26,7 @@ export class MemoryFile {
   }
 
   sync(): void {
-    this.#writeBack(this.content.length, () => true);
+    this.#writeBack(this.content.length);
   }
 
   /** As on Linux: the dirty pages become clean without being written. Reads still return them. */
@@ -53,15 +53,16 @@ export class MemoryFile {
     this.content = this.#durable;
   }
 
-  #writeBack(size: number, isWritten: () => boolean): void {
+  /** `isWritten` decides for each sector. By default, all are written. */
+  #writeBack(size: number, isWritten?: () => boolean): void {
     const { length } = this.#durable;
     const isAppend = size >= length && this.#dirty.every(([from]) => from >= length);
     this.#durable = (isAppend ? extended : resized)(this.#durable, size);
     for (const [from, to] of this.#dirty) {
       const end = Math.min(to, size);
       for (let at = from; at < end; ) {
-        const next = Math.min(end, at + SECTOR_BYTES - (at % SECTOR_BYTES));
-        if (isWritten()) this.content.copy(this.#durable, at, at, next);
+        const next = isWritten === undefined ? end : Math.min(end, at + SECTOR_BYTES - (at % SECTOR_BYTES));
+        if (isWritten?.() !== false) this.content.copy(this.#durable, at, at, next);
         at = next;
       }
     }
