@@ -1,9 +1,9 @@
 /** The interface of the worker thread, which runs long work that cannot be split into steps. */
-import type { MemoryBudget } from './memory/memory-budget.js';
+import type { MemoryHolder } from './memory/types.js';
 
 export interface TaskOptions {
-  /** Default: the budget of the process. */
-  readonly memory?: MemoryBudget | undefined;
+  /** The memory budget to charge. Default: that of the process. */
+  readonly memory?: { holder(use: 'worker'): MemoryHolder } | undefined;
   /** An estimate of the memory that the task takes while it runs. */
   readonly bytes?: number;
   /** Called when it is the task's turn. If it throws, the task fails without running. */

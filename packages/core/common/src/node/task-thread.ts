@@ -126,7 +126,7 @@ class SharedThread {
     return `The node has too little memory for this request (${usage}). Retry it, send less at once, or raise the node's memory limit.`;
   }
 
-  #charge(memory: MemoryBudget | undefined, bytes: number): void {
+  #charge(memory: TaskOptions['memory'], bytes: number): void {
     this.#holder?.close();
     this.#holder = memory?.holder('worker');
     this.#holder?.charge(bytes);
