@@ -1,6 +1,8 @@
 /** Conditional appends and key histories, checked against a scan of the log. */
+import { VirtualTime } from '@barnabas/common';
 import { BatchBuilder, buildTransactionMarker, decodeRecords } from '@barnabas/protocol';
 import type { ProducerState } from '@barnabas/protocol';
+import { MemoryStoreFactory, StoreError } from '@barnabas/store';
 import { KeyMap } from '../index.js';
 import type { AppendCondition, LogConfig, PartitionLog } from '../index.js';
 import { World } from '../test-support.js';
@@ -255,6 +257,29 @@ describe('a log with a key index', () => {
       }
     },
   );
+});
+
+test.each([
+  ['io', 1],
+  ['corrupt', 2],
+] as const)('a lookup that fails with %s is retriable, and only damage rebuilds the index', async (kind, builds) => {
+  const database = await new MemoryStoreFactory().open('/keys');
+  let failure: StoreError | undefined;
+  const destroy = jest.fn(async () => undefined);
+  const index = new KeyIndex({
+    store: { use: (work) => (failure === undefined ? work(database) : Promise.reject(failure)), destroy },
+    timers: new VirtualTime(),
+    log: () => ({ logStartOffset: 0, logEndOffset: 1 }),
+    read: async () => ({ batches: [batch([['a', '1']])], nextOffset: 1 }) as never,
+    onFailure: () => (failure = undefined),
+  });
+  await index.begin();
+  await index.caughtUp(1);
+  failure = new StoreError(kind, 'it failed', '/keys');
+  await expect(index.offsetsFrom(bytes('a'), 0, 1)).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
+  failure = undefined;
+  await index.caughtUp(1);
+  expect([await index.offsetsFrom(bytes('a'), 0, 1), destroy.mock.calls.length]).toEqual([[0], builds]);
 });
 
 function abortMarker(producerId: number, producerEpoch: number): Buffer {

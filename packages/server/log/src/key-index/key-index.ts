@@ -12,6 +12,7 @@
  *   - All entries below the mark are synced, because a machine crash can lose an older write and keep a newer one.
  */
 import { BarnabasError } from '@barnabas/protocol';
+import { StoreError } from '@barnabas/store';
 import type { KeyValueStore, StoreOperation } from '@barnabas/store';
 import type { ReadRequest, ReadResult } from '../types.js';
 import {
@@ -174,7 +175,7 @@ export class KeyIndex {
   /** The next ascending batch of offsets of records that may have the key. Empty if there are no more below `to`. */
   async offsetsFrom(key: Uint8Array, from: number, to: number): Promise<readonly number[]> {
     const hash = hashOf(key);
-    return this.parts.store.use(async (store) => {
+    return this.#search(async (store) => {
       for (let bucket = bucketOf(from); bucket <= bucketOf(to); bucket++) {
         const bucketEntries = entriesOf(hashIn(store, hash), bucket, from, to);
         const range = { ...bucketEntries, keysOnly: true, limit: OFFSETS_PER_READ };
@@ -188,7 +189,7 @@ export class KeyIndex {
   /** Like `offsetsFrom`, in descending order. */
   async offsetsBefore(key: Uint8Array, to: number, from: number): Promise<readonly number[]> {
     const hash = hashOf(key);
-    return this.parts.store.use(async (store) => {
+    return this.#search(async (store) => {
       for (let bucket = bucketOf(to); bucket >= bucketOf(from); bucket--) {
         const bucketEntries = entriesOf(hashIn(store, hash), bucket, from, to);
         const range = { ...bucketEntries, reverse: true, keysOnly: true, limit: OFFSETS_PER_READ };
@@ -197,6 +198,22 @@ export class KeyIndex {
       }
       return [];
     });
+  }
+
+  /** Reports a failed read as the retriable KAFKA_STORAGE_ERROR, and rebuilds an index that is damaged. */
+  async #search(read: (store: KeyValueStore) => Promise<number[]>): Promise<readonly number[]> {
+    try {
+      return await this.parts.store.use(read);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      if (error.kind === 'corrupt' && this.#failure === undefined) {
+        this.parts.onFailure(error);
+        this.#isAbandoned = true;
+        this.wake();
+      }
+      const message = `Failed to read the key index: ${error.message}. Retry.`;
+      throw new BarnabasError('KAFKA_STORAGE_ERROR', message, undefined, { cause: error });
+    }
   }
 
   #hasWork(): boolean {
