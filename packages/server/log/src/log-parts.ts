@@ -44,6 +44,8 @@ export interface LogEnvironment {
   readonly remote: RemoteSegments | undefined;
   readonly mayUseStateCheckpoints: () => boolean;
   readonly mayUseValueFiles: () => boolean;
+  /** The log's state has changed without a write, so its checkpoint is outdated. */
+  readonly onStateChanged: (log: PartitionLog) => void;
   readonly onOffline: (log: PartitionLog, error: BarnabasError) => void;
 }
 

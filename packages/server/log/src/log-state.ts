@@ -122,6 +122,7 @@ export class LogState {
   closeSegment(summaries = SUMMARIES): SegmentEnd {
     const timeIndex = [...this.segments.active.timeIndex.entries];
     this.segments.roll();
+    this.producers.hasUnstoredExpiry = false;
     const transactions = this.transactions.closeSegment(this.logEndOffset, this.#logStartOffset);
     return {
       segments: this.segments.closed.slice(-summaries),

@@ -61,6 +61,8 @@ export function sequenceAfter(baseSequence: number, records: number): number {
 }
 
 export class ProducerStates {
+  /** Whether an entry has expired since the last segment end, and no checkpoint has been requested for that. */
+  hasUnstoredExpiry = false;
   readonly #entries = new Map<number, ProducerEntry>();
   /** Each producer's entry as of its last transaction with batches in this log. Segment ends do not store it. */
   readonly #ended = new Map<number, ProducerEntry>();
@@ -128,6 +130,7 @@ export class ProducerStates {
       const retentionMs = isRequestProducer(producerId) ? Math.min(expirationMs, REQUEST_MEMORY_MS) : expirationMs;
       if (now - entry.lastSeenMs < retentionMs || transactions?.isOpen(producerId) === true) continue;
       this.#remove(entry);
+      this.hasUnstoredExpiry = true;
     }
   }
 

@@ -175,6 +175,7 @@ export class StoredLogManager {
       producerMemory: this.#producerMemory,
       mayUseValueFiles: this.options.mayUseValueFiles ?? (() => true),
       mayUseStateCheckpoints: this.options.mayUseStateCheckpoints ?? (() => true),
+      onStateChanged: (log) => this.states.changed(this.files.locationOf(log)),
       onOffline: (log, error) => this.options.onOffline?.(log, error),
     };
   }

@@ -9,6 +9,7 @@ export async function applyRetention(log: LogParts, input: RetentionInput): Prom
   await closeSegmentIfDue(log, input);
   await log.delayed.scan(input);
   const { pruneFrom, pruneTo, ...result } = await log.start.applyRetention(input);
+  await storeExpiry(log);
   log.keys.current?.logStartMoved();
   await prune(log, pruneFrom, Math.min(pruneTo, log.owner.lastStableOffset(input.highWatermark)), input.now);
   return result;
@@ -18,6 +19,17 @@ export async function closeSegmentIfDue(log: LogParts, input: RetentionInput): P
   // `now` is 0 while the clock is suspect.
   if (input.now > 0) log.state.segments.correctAppendTimes(input.now);
   const isDue = (): boolean => isDueToClose(log.state.segments.active, log.rollConfig, input);
+  if (isDue()) await log.maintain(async () => (isDue() ? log.closeSegment() : undefined));
+}
+
+/** Keeps recovery from reviving expired producers, with a state checkpoint or else with a segment end. */
+async function storeExpiry(log: LogParts): Promise<void> {
+  const { limits, mayUseStateCheckpoints, onStateChanged } = log.environment;
+  if (log.state.producers.hasUnstoredExpiry && limits.journalBytes > 0 && mayUseStateCheckpoints()) {
+    log.state.producers.hasUnstoredExpiry = false;
+    onStateChanged(log.owner);
+  }
+  const isDue = (): boolean => log.state.producers.hasUnstoredExpiry && !log.state.segments.active.isEmpty;
   if (isDue()) await log.maintain(async () => (isDue() ? log.closeSegment() : undefined));
 }
 
