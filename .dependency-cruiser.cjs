@@ -279,6 +279,7 @@ const table = {
     'packages/libraries/client',
     'packages/server/api/src/subscribe',
     'services/controller',
+    'services/gateway',
     'services/broker',
   ],
 };

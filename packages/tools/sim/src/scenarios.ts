@@ -3,6 +3,7 @@ import { brokerScenario } from './broker/scenario.js';
 import { carelessScenario } from './careless/scenario.js';
 import { cleanupScenario } from './cleanup/scenario.js';
 import { clusterScenario } from './cluster/scenario.js';
+import { gatewaysScenario } from './gateways/scenario.js';
 import { groupsScenario } from './groups/scenario.js';
 import { healingScenario } from './healing/scenario.js';
 import type { Scenario } from './kernel/report.js';
@@ -19,6 +20,7 @@ export const SCENARIOS: readonly Scenario[] = [
   groupsScenario,
   transactionsScenario,
   queuesScenario,
+  gatewaysScenario,
   cleanupScenario,
   healingScenario,
   stallsScenario,

@@ -57,6 +57,8 @@ export class Cluster extends Simulation implements ClusterEnvironment {
       plan.topics.some(({ name, isRelaxed }) => name === topic && isRelaxed),
     );
     this.truth = new GroundTruth({
+      hasTags: plan.hasTags,
+      mayAlterPolicies: plan.mayAlterPolicies,
       onLoss: () => this.counters.count('permitted losses'),
       onCommitted: (partition, batch) => observer.committed?.(partition, batch),
       isLossPermitted: (...replica) => this.#relaxed.isLossPermitted(...replica),

@@ -1,5 +1,5 @@
 /** The environment shared by a simulated cluster's nodes, clients and operator: time, network, metadata and checks. */
-import type { LogFacts } from '@barnabas/common';
+import type { LogFacts, PortProbe } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { Network } from './network/network.js';
 import type { ClusterBug, BugContext } from './injected-bugs/injected-bug.js';
@@ -13,6 +13,8 @@ export interface ClusterEnvironment extends BugContext {
   readonly image: MetadataImage | undefined;
   /** The current partitions of the run's topics. */
   partitions(): readonly { readonly topic: string; readonly partition: number }[];
+  /** Lets controllers replace a broker at once when its port refuses connections. */
+  probe?(address: Parameters<PortProbe>[0]): ReturnType<PortProbe>;
   /** A process has ended. */
   onNodeDown(name: string, hasLostPower: boolean): void;
   /** A node has logged a line above the debug level. */

@@ -61,6 +61,10 @@ export interface ClusterPlan {
   readonly isAcksOne: boolean;
   readonly consumers: number;
   readonly topics: readonly TopicPlan[];
+  /** False if applications write the records, whose values are then not tags (truth/record-tags.ts). */
+  readonly hasTags?: boolean;
+  /** Whether the cleanup.policy of topics changes during the run. */
+  readonly mayAlterPolicies?: boolean;
   readonly faults: readonly ClusterFault[];
   readonly faultEveryMs: number;
   readonly latency: DiskLatency;

@@ -96,6 +96,13 @@ export class Network {
     for (const connection of this.#connections.filter(matches)) this.#reset(connection);
   }
 
+  /** Like `resetBetween`, but only the server notices, as behind a proxy that has lost the client. */
+  resetAtServer(client: string, server: string): void {
+    for (const connection of this.#connections)
+      if (connection.client.host.name === client && connection.serverHost.name === server)
+        connection.breakSide('server');
+  }
+
   #reset(connection: Connection): void {
     connection.breakSide('client');
     connection.breakSide('server');

@@ -32,6 +32,8 @@ export interface NodeProcess {
   isStopping: boolean;
 }
 
+const PORTS = { controller: 7800, broker: 7700, gateway: 7600 };
+
 /** Error texts of a role that exits because of its environment, not because of a bug. */
 const EXPECTED_EXIT_ERRORS = [
   'simulated disk',
@@ -57,7 +59,7 @@ export abstract class RoleNode {
   #relieveMemory: (() => void) | undefined;
 
   constructor(
-    readonly kind: 'controller' | 'broker',
+    readonly kind: keyof typeof PORTS,
     readonly id: number,
     protected readonly env: ClusterEnvironment,
   ) {
@@ -102,7 +104,7 @@ export abstract class RoleNode {
     const role = this.make(dependencies);
     const process: NodeProcess = { scope, role, memory, isServing: false, isStopping: false };
     this.#process = process;
-    const port = this.kind === 'controller' ? 7800 : 7700;
+    const port = PORTS[this.kind];
     network.listen(this.host, scope, role.services, simulatedLogger(this.env, this.name), memory);
     role.failed.catch((error: unknown) => this.#onEnded(process, error));
     role.start({ host: this.name, port }).then(
@@ -205,6 +207,7 @@ export abstract class RoleNode {
         random: env.rng,
         logger,
         metrics: noMetrics,
+        probe: env.probe?.bind(env),
         disks: this.#monitorDisk(scope, { timers, logger }),
       },
       connector: createConnector({
@@ -220,7 +223,7 @@ export abstract class RoleNode {
   /** The monitor sees only its probes, as on an idle node, where it notices a hang latest. */
   #monitorDisk(scope: Scope, environment: Pick<Environment, 'timers' | 'logger'>): DiskMonitor[] | undefined {
     const { diskTimeoutMs: timeoutMs, brokerConfig, controllerConfig } = this.env.plan;
-    if (timeoutMs === undefined) return undefined;
+    if (timeoutMs === undefined || this.kind === 'gateway') return undefined;
     const directory = this.kind === 'broker' ? brokerConfig['log.dir'] : controllerConfig['metadata.log.dir'];
     const probe = (): Promise<void> => scope.delay(this.disk.syncMs(), 'disk probe');
     const monitor = new DiskMonitor({ ...environment, role: this.kind, directory, timeoutMs, probe });

@@ -8,6 +8,10 @@ import { ReplicaLog } from './replica-log.js';
 import type { ShadowBatch } from './replica-log.js';
 
 export interface TruthOptions {
+  /** Whether record values are tags (record-tags.ts). Default: true. */
+  readonly hasTags?: boolean | undefined;
+  /** Whether any topic may be compacted at some time, because cleanup.policy changes during the run. */
+  readonly mayAlterPolicies?: boolean | undefined;
   readonly onLoss: () => void;
   readonly onCommitted: (partition: PartitionTruth, batch: ShadowBatch) => void;
   /** Whether the broker may lead without the records that it lost in a power failure. */
@@ -33,6 +37,7 @@ export class GroundTruth {
     const existing = this.#partitions.get(key);
     if (existing !== undefined) return existing;
     const partitionTruth = new PartitionTruth(topic, topicId, partition, {
+      hasTags: this.parts.hasTags ?? true,
       onLoss: this.parts.onLoss,
       onCommitted: this.parts.onCommitted,
       deletable: () => this.deletable(`${topic}-${partition}`),
@@ -139,7 +144,7 @@ export class GroundTruth {
       batches.push(...read.batches);
       offset = read.nextOffset;
     }
-    replica.isCompacted = isCompacted(log);
+    replica.isCompacted = this.parts.mayAlterPolicies === true || isCompacted(log);
     for (const { fingerprint } of replica.repairedTo(Buffer.concat(batches), maxOffset)) {
       const facts = { brokerId, topicId, partition, batch: fingerprint };
       this.parts.fail(new Violation('durable', 'a repaired log holds records that were never written to it', facts));
@@ -148,7 +153,7 @@ export class GroundTruth {
 
   #watch(brokerId: number, log: PartitionLog, { topicId, partition }: TopicPartition): PartitionLog {
     const replica = this.replica(brokerId, topicId, partition);
-    replica.isCompacted = isCompacted(log);
+    replica.isCompacted = this.parts.mayAlterPolicies === true || isCompacted(log);
     // A process may exit after a disk operation completes but before it sees the result. An emptied log may also have
     // stored only some of its leader's tiered segments.
     const isEmpty = (log.tier?.localStartOffset ?? log.logStartOffset) === log.logEndOffset;

@@ -12,6 +12,7 @@ import type { ReplicaLog, ShadowBatch } from './replica-log.js';
 export interface TruthOptions {
   /** The offset below which committed records may have been deleted. */
   readonly deletable: () => number;
+  readonly hasTags: boolean;
   readonly onLoss: () => void;
   readonly onCommitted: (partition: PartitionTruth, batch: ShadowBatch) => void;
   /** Whether the broker may lead without the records that it lost in a power failure. */
@@ -111,7 +112,7 @@ export class PartitionTruth {
     }
     for (const batch of added) {
       this.#batches.push(batch);
-      if (!isInternalTopic(this.topic)) this.#tags.add(this, batch);
+      if (this.parts.hasTags && !isInternalTopic(this.topic)) this.#tags.add(this, batch);
       this.parts.onCommitted(this, batch);
     }
     const from = this.#endOffset;

@@ -1,0 +1,94 @@
+/** A cluster with gateways, and its externally observed state. */
+import type { ShareShard } from '@barnabas/broker/parts';
+import type { PortProbe } from '@barnabas/common';
+import type { Disk } from '@barnabas/store';
+import { Cluster } from '../cluster/cluster.js';
+import type { ClusterObserver } from '../cluster/cluster.js';
+import type { RoleNode } from '../cluster/nodes/role-node.js';
+import { withOverrides } from '../kernel/overrides.js';
+import { CommittedRecords } from './committed-records.js';
+import { GatewayNode } from './gateway-node.js';
+import type { GatewayBug } from './injected-bugs.js';
+import { GATEWAYS, planClusterOfGateways } from './plan.js';
+
+export class GatewaysWorld extends Cluster {
+  readonly gateways: readonly GatewayNode[];
+  readonly committed = new CommittedRecords();
+  /** The hosts whose ports refuse the controller's connections although their process runs. */
+  readonly firewalled = new Set<string>();
+  /** While set, clients begin no new request. */
+  isPaused = false;
+  /** The requests that clients have begun and may still retry. */
+  openRequests = 0;
+  readonly #copies: { count: number };
+  readonly #shards = new WeakSet<ShareShard>();
+
+  constructor(
+    seed: number,
+    private readonly injected: GatewayBug,
+  ) {
+    const observer: { -readonly [K in keyof ClusterObserver]: ClusterObserver[K] } = {};
+    const copies = { count: 0 };
+    const files: GatewayBug['files'] = (disk, context) => asCopy(injected.files?.(disk, context) ?? disk, copies.count);
+    super(
+      seed,
+      { ...injected, files },
+      (rng, needs) => planClusterOfGateways(rng, needs, injected.topicConfig),
+      observer,
+    );
+    this.#copies = copies;
+    observer.committed = (partition, batch) => this.runCheck(() => this.committed.take(partition, batch));
+    this.gateways = Array.from({ length: GATEWAYS }, (_, index) => new GatewayNode(index + 1, this));
+    for (const gateway of this.gateways) gateway.start();
+  }
+
+  /** The base class reads this before the gateways exist. */
+  override get nodes(): readonly RoleNode[] {
+    return [...super.nodes, ...((this.gateways as readonly GatewayNode[] | undefined) ?? [])];
+  }
+
+  /** Whether the topics exist. */
+  get isReady(): boolean {
+    return this.plan.topics.every(({ name }) => this.image?.topics.named(name) !== undefined);
+  }
+
+  partitionCount(topic: string): number {
+    return this.image?.topics.named(topic)?.partitions.length ?? 0;
+  }
+
+  probe(address: Parameters<PortProbe>[0]): ReturnType<PortProbe> {
+    const { name, isOff, listener } = this.network.host(address.host);
+    if (this.firewalled.has(name)) return Promise.resolve('refused');
+    if (isOff || this.network.links.isCut('controller-1', name)) return Promise.resolve('unknown');
+    return Promise.resolve(listener === undefined ? 'refused' : 'accepted');
+  }
+
+  /** Each broker's next process finds a copy of its data directory. */
+  copyDirectories(): void {
+    this.#copies.count += 1;
+  }
+
+  /** After every event. */
+  override runChecks(): void {
+    super.runChecks();
+    if (this.injected.shard === undefined) return;
+    for (const running of this.brokers
+      .filter(({ isServing }) => isServing)
+      .flatMap(({ node }) => [...(node?.shares?.coordinator.runners() ?? [])])) {
+      if (running.kind !== 'active' || this.#shards.has(running.runner.shard)) continue;
+      this.#shards.add(running.runner.shard);
+      this.injected.shard(running.runner.shard);
+    }
+  }
+}
+
+/** A copy has the same contents, but its files have other modification times. */
+function asCopy(files: Disk, copies: number): Disk {
+  if (copies === 0) return files;
+  return withOverrides(files, {
+    fingerprintOf: async (location, options) => {
+      const fingerprint = await files.fingerprintOf(location, options);
+      return fingerprint === undefined || fingerprint === '' ? fingerprint : `${fingerprint}/copy-${copies}`;
+    },
+  });
+}
