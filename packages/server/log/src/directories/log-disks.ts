@@ -20,7 +20,7 @@ import { endInterruptedMoves } from './interrupted-moves.js';
 import type { LogCopy } from './log-directory.js';
 import { LogMoves } from './log-moves.js';
 import { sampleLogs } from '../log-metrics.js';
-import { noSuchDirectory } from '../storage-errors.js';
+import { noSuchDirectory, rethrowFor } from '../storage-errors.js';
 import { openDirectory } from './stored-log-manager.js';
 import type { StoredLogManager } from './stored-log-manager.js';
 import type {
@@ -273,7 +273,9 @@ class LogDisks implements LogManager {
 
   async checkpoint(log?: LogId): Promise<void> {
     const owner = log && this.disks.find((disk) => disk.log(log) !== undefined);
-    await Promise.all((owner ? [owner] : this.disks).map((disk) => disk.checkpoint()));
+    const opened = log && owner?.log(log);
+    if (owner && opened) await owner.checkpoint().catch(rethrowFor(opened));
+    else await Promise.all(this.disks.map((disk) => disk.checkpoint()));
   }
 
   stats(): LogManagerStats {

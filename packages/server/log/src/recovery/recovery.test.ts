@@ -272,6 +272,23 @@ describe('corrupt segment end records', () => {
     expect(await log.verify()).toEqual({ batches: 30, records: 30, bytes: size, corruption: undefined });
   });
 
+  it('entries that an interrupted deletion has left below the log start are not damage', async () => {
+    let log = await world.open({ segmentBytes: 100 });
+    await fill(log, 3);
+    const [first] = disk().written.range({ chunkBytes: 1 });
+    if (first === undefined) throw new Error('the log is empty');
+    for (const offset of [2, 5]) {
+      await log.deleteRecordsBefore(offset);
+      await fill(log, 3);
+    }
+    world.crash();
+    const store = await world.memory.open(ORDERS_LOCATION);
+    await store.write([{ type: 'put', ...first }], { sync: true });
+    await store.close();
+    log = await world.open({ segmentBytes: 100 });
+    expect([log.logStartOffset, log.logEndOffset]).toEqual([5, 9]);
+  });
+
   it('a corrupt segment end record does not change the log start offset', async () => {
     let log = await world.open();
     await fill(log, 2);

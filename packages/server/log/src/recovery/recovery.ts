@@ -31,7 +31,7 @@ export async function recover(storage: LogStorage, logStartOffset: number, now: 
   const { segmentEnd, syncedTo, lastBatch, damagedSegmentEnds } = await scanTail(storage);
   const firstOffset = (await storage.read({ ...ONE, keysOnly: true }))[0]?.offset ?? 0;
   const from = segmentEnd?.offset ?? (damagedSegmentEnds.length > 0 ? firstOffset : 0);
-  const closed = segmentEnd === undefined ? [] : await loadSegments(storage, segmentEnd, firstOffset);
+  const closed = segmentEnd === undefined ? [] : await loadSegments(storage, segmentEnd, firstOffset, logStartOffset);
   const state = LogState.at(from, segmentEnd?.end, closed);
   let recoveredBatches = 0;
   const result = (defect?: Recovered['defect']): Recovered => {

@@ -19,11 +19,14 @@ export async function loadSegments(
   storage: LogStorage,
   last: { readonly offset: number; readonly end: SegmentEnd },
   firstOffset: number,
+  logStartOffset = 0,
 ): Promise<SegmentSummary[]> {
   const found: SegmentSummary[] = [];
   let end: SegmentEnd | undefined = last.end;
   let offset = last.offset;
   while (offset > firstOffset) {
+    // Deletions are not synced, so a crash can leave older entries below a gap. The next deletion removes them.
+    if (end === undefined && offset <= logStartOffset) break;
     const segments: readonly SegmentSummary[] = end?.segments ?? [await summarize(storage, offset, firstOffset)];
     const [oldest] = segments;
     if (oldest === undefined) break;
