@@ -5,6 +5,9 @@
 import { readdirSync } from 'node:fs';
 import { checkPosition, readShareGroupState } from '@barnabas/client';
 import type { BarnabasClient } from '@barnabas/client';
+import { silentLogger } from '@barnabas/common';
+import { ConnectWorker } from '@barnabas/connect';
+import type { Connector } from '@barnabas/connect';
 import { v1 } from '@barnabas/protocol';
 import { Nodes, readAll, until } from '../support/nodes';
 
@@ -208,6 +211,25 @@ test('a cluster link does not mirror excluded topics and configs', async () => {
   expect((await north.admin().listTopics()).map(({ name }) => name)).not.toContain('kept-out');
 }, 180_000);
 
+test('an idle mirror deletes what its source deletes, unless it has its own retention', async () => {
+  await west.admin().createTopics([{ name: 'idle', partitions: 1 }]);
+  await send(west, 'idle', numbers(0, 4));
+  await link(north, 'own', west, {
+    topics: 'idle',
+    'config.properties.exclude': 'retention.*',
+    'topic.prefix': 'own.',
+  });
+  await link(north, 'same', west, { topics: 'idle' });
+  for (const topic of ['idle', 'own.idle']) await until(async () => (await endOf(north, topic).catch(() => 0)) === 4);
+  await west.admin().deleteRecords([{ topic: 'idle', partition: 0, beforeOffset: 3 }]);
+  const startOf = async (topic: string) =>
+    (await north.admin().listOffsets([{ topic, partition: 0, spec: 'earliest' }]))[0]?.offset;
+  await until(async () => (await startOf('idle')) === 3);
+  await send(west, 'idle', ['4']);
+  await until(async () => (await endOf(north, 'own.idle')) === 5);
+  expect(await startOf('own.idle')).toBe(0);
+}, 180_000);
+
 test('queue workers resume on a promoted mirror, even if the queue holds delayed records', async () => {
   const options = { retryBackoffMs: 3_600_000, retryBackoffMaxMs: 3_600_000 };
   const jobs = west.queue('jobs', options);
@@ -236,4 +258,53 @@ test('queue workers resume on a promoted mirror, even if the queue holds delayed
   await north.admin().alterMirrors('queues', 'promote');
   await north.queue('jobs').send({ value: '4' });
   expect(await work(north, 1)).toEqual(['4']);
+}, 180_000);
+
+test('a Connect worker on a standby creates no topics and runs no tasks until the promotion', async () => {
+  const received: string[] = [];
+  const start = (client: BarnabasClient, site: string) => {
+    const sink: Connector = {
+      type: 'sink',
+      version: '1',
+      config: [],
+      taskConfigs: async (config) => [config],
+      createTask: () => ({
+        start: async () => {},
+        put: async (records) => void received.push(...records.map(({ value }) => `${site} ${String(value)}`)),
+        stop: async () => {},
+      }),
+    };
+    const config = {
+      'bootstrap.servers': bootstraps.get(client) ?? '',
+      listeners: 'http://127.0.0.1:0',
+      'offset.storage.partitions': '1',
+      'status.storage.partitions': '1',
+    };
+    return ConnectWorker.start({ config, connectors: { Sink: sink }, logger: silentLogger });
+  };
+  const committedIn = async (client: BarnabasClient) =>
+    (await client.admin().listGroupOffsets('connect-sink'))[0]?.offset;
+  await west.admin().createTopics([{ name: 'lines', partitions: 1 }]);
+  await send(west, 'lines', ['1']);
+  await link(north, 'connect', west, { topics: 'lines|connect-.*' });
+  await caughtUp('lines', west, north);
+  await expect(start(north, 'north')).rejects.toThrow('this cluster is a standby');
+
+  const primary = await start(west, 'west');
+  await primary.operations.create('sink', { 'connector.class': 'Sink', topics: 'lines' });
+  await until(() => received.length === 1);
+  await primary.close();
+  for (const topic of ['connect-configs', 'connect-offsets', 'connect-status']) await caughtUp(topic, west, north);
+  const standby = await start(north, 'north');
+  try {
+    await until(async () => (await committedIn(north)) === 1);
+    await send(west, 'lines', ['2']);
+    await caughtUp('lines', west, north);
+    expect(received).toEqual(['west 1']);
+    await north.admin().alterMirrors('connect', 'promote');
+    await until(() => received.length > 1);
+    expect(received).toEqual(['west 1', 'north 2']);
+  } finally {
+    await standby.close();
+  }
 }, 180_000);

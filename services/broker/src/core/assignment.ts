@@ -48,6 +48,8 @@ export interface Assignment {
  * `leaderEpoch` or later.
  */
 export interface LogCut {
+  /** The leader's log end offset before the truncation. */
+  readonly endOffset?: number;
   readonly offset: number;
   readonly leaderEpoch: number;
 }

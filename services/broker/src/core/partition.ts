@@ -181,12 +181,6 @@ export class Partition<Token = unknown> {
   get isMirror(): boolean {
     return this.#assignment.isMirror === true;
   }
-  /** The truncation that this leader may still have to apply. Only the log can tell whether it is needed. */
-  get pendingCut(): LogCut | undefined {
-    const { cut, leaderEpoch } = this.#assignment;
-    const isDue = cut !== undefined && this.isLeader && this.#cutInEpoch < leaderEpoch;
-    return isDue && this.#logEndOffset > cut.offset ? cut : undefined;
-  }
   get config(): ReplicaConfig {
     return this.#assignment.config;
   }
@@ -311,10 +305,15 @@ export class Partition<Token = unknown> {
     this.#log = OPENING;
   }
 
-  /** Marks the log as being truncated to the point where the mirror diverges from its source. */
-  markTruncating(): void {
-    this.opening();
-    this.#cutInEpoch = this.leaderEpoch;
+  /**
+   * The truncation that this leader may have to apply; only the log can tell whether it is needed. It is returned at
+   * most once in a leader epoch, before any record of that epoch is appended.
+   */
+  takePendingCut(): LogCut | undefined {
+    const { cut, leaderEpoch } = this.#assignment;
+    if (!this.isLeader || this.#cutInEpoch >= leaderEpoch) return undefined;
+    this.#cutInEpoch = leaderEpoch;
+    return cut !== undefined && this.#logEndOffset > cut.offset ? cut : undefined;
   }
 
   markRecordingLoss(): void {
@@ -339,6 +338,7 @@ export class Partition<Token = unknown> {
   failed(reason: string, lost?: LostOffsets): void {
     this.#log = { kind: 'offline', reason, lost };
     this.#isLogFailed = true;
+    this.#cutInEpoch = -1;
     this.#lossInEpoch = -1;
   }
 

@@ -507,6 +507,26 @@ describe('a mirror partition', () => {
     expect(harness.effects.filter(({ type }) => type === 'cutLog')).toHaveLength(1);
   });
 
+  it('a truncation is not applied to records that were appended after the leader found it unnecessary', () => {
+    const harness = new Harness();
+    const cut = { offset: 0, leaderEpoch: 0 };
+    const partition = harness.online({ cut });
+    harness.produce(partition, 'all');
+    harness.assign({ partitionEpoch: 1, cut });
+    expect(harness.effects.map(({ type }) => type)).not.toContain('cutLog');
+  });
+
+  it('a truncation that fails is applied again when the log is reopened', () => {
+    const harness = new Harness();
+    const partition = harness.assign({ isMirror: true, leaderEpoch: 3, cut: { offset: 4, leaderEpoch: 2 } });
+    harness.send({ type: 'wanted', partition });
+    harness.open(partition, { end: 9, highWatermark: 9 });
+    partition.failed('the disk is full');
+    partition.opening();
+    harness.open(partition, { end: 9, highWatermark: 9 });
+    expect(harness.effects.filter(({ type }) => type === 'cutLog')).toHaveLength(2);
+  });
+
   it('a truncation that a mirror partition has pending is applied when the leader opens the log', () => {
     const harness = new Harness();
     const partition = harness.assign({ isMirror: true, leaderEpoch: 3, cut: { offset: 4, leaderEpoch: 2 } });

@@ -333,11 +333,11 @@ export class ReplicaManager<Token> {
 
   /** Truncates records that a mirror's source lacks, before clients are served. Returns true if it is truncating. */
   #truncate(partition: Partition<Token>): boolean {
-    const { pendingCut: cut } = partition;
+    const cut = partition.takePendingCut();
     if (cut === undefined) return false;
     this.#leading.endAll(partition.dropFollowers(), () => replicaErrors.leaderEpochEnded(partition));
     this.#abandon(partition, replicaErrors.replicaTruncates(partition));
-    partition.markTruncating();
+    partition.opening();
     this.#effects.push({ type: 'cutLog', partition, cut });
     return true;
   }

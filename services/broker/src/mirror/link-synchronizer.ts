@@ -219,8 +219,7 @@ export class LinkSynchronizer {
       if (clusters.includes(this.#parts.clusterId)) continue;
       const existing = image.topics.named(localName);
       if (existing !== undefined) {
-        if (existing.mirror?.link !== link)
-          problems.push(`Topic ${localName} already exists in this cluster and is not a mirror of this link`);
+        problems.push(...this.#conflictsOf(existing, source.get(topicId)));
         continue;
       }
       const mirror = { link, topic: name, topicId, clusters };
@@ -243,6 +242,18 @@ export class LinkSynchronizer {
       configs: Object.fromEntries(Object.entries(topic.configs).filter(([key]) => isEssential(key))),
     }));
     await this.#create(essential, problems);
+  }
+
+  /** `remote` describes the source topic, if it is or was a mirror itself. */
+  #conflictsOf(local: TopicImage, remote: MirrorTopicDescription | undefined): string[] {
+    const { link } = this.source;
+    const canReverse = !isMirror(local) && remote?.state === 'promoted' && remote.sourceTopicId === local.id;
+    // A topic that was promoted from this link is as intended, unless a failback has reversed only the others.
+    if (local.mirror?.link === link && !(canReverse && this.#mirrors().length > 0)) return [];
+    const remedy = `. Both clusters accept writes to it. If the source cluster is the primary, run "barnabas mirrors reverse ${link} ${local.name}".`;
+    return [
+      `Topic ${local.name} already exists in this cluster and is not a mirror of this link${canReverse ? remedy : ''}`,
+    ];
   }
 
   /** Returns the topics that were rejected. */

@@ -11,7 +11,7 @@
  *   MIR2  a source leader epoch is recorded in the metadata log before any of its batches is appended, so that a
  *         successor can tell the source which log it has
  *   MIR3  records are truncated only if the source lacks them, or if the copy cannot be continued: it has missed a
- *         tombstone, a transaction marker or its first records; a new leader epoch then replaces this object
+ *         tombstone, a transaction marker or records that the source retains; a new leader epoch then replaces this object
  *   MIR4  the source's lineage is recorded before the batches that it describes are appended
  * Protocol: docs/protocols/mirroring.md.
  */
@@ -206,6 +206,7 @@ export class MirrorPartition {
         topicId: topic.topicId,
         partition: partition.partition,
         position: () => partition.logEndOffset,
+        onStartOffset: (offset) => this.#onSourceStart(offset),
       },
       (endOffset, requestedAt, lag) => {
         this.#countedLag = lag === undefined ? undefined : { endOffset, lag };
@@ -431,6 +432,14 @@ export class MirrorPartition {
     return isUnknown ? { ...all, epochs: [UNKNOWN_EPOCH] } : all;
   }
 
+  #onSourceStart(offset: number): void {
+    const { driver, partition } = this.#parts;
+    const log = driver.openedLog(partition);
+    if (log === undefined || !this.#followsSourceStart) return;
+    this.#sourceStartOffset = offset;
+    this.#followLogStart(log);
+  }
+
   /** Applies the source's deletions to the mirror, up to the local high watermark. */
   #followLogStart(log: PartitionLog): void {
     const { partition, driver, onFault } = this.#parts;
@@ -474,10 +483,30 @@ export class MirrorPartition {
     if (diverging === undefined) throw error;
     const { leaderEpoch, offset } = diverging;
     const epochs = this.#epochs.filter(({ startOffset }) => startOffset < offset);
-    if (offset < log.logEndOffset) await this.#truncate(offset, epochs);
+    if (offset < log.logEndOffset) await this.#removeDiverging(log, offset, epochs);
     // Nothing needs truncating. The source only reports a different epoch for the last batch.
     await this.#learnEpochs([{ leaderEpoch, startOffset: log.logStartOffset }]);
     throw error;
+  }
+
+  /**
+   * Compaction may have removed earlier records in favor of the diverging ones, and the source still needs those. Replicas
+   * compact independently, so the leader knows only whether its own log is affected.
+   */
+  async #removeDiverging(
+    log: PartitionLog,
+    offset: number,
+    epochs: readonly SourceEpochImage[],
+    more: Update = {},
+  ): Promise<never> {
+    const { partition, mirror } = this.#parts;
+    const hasOtherCompactors = partition.replicas.length > 1 && log.config.cleanupPolicy.includes('compact');
+    if (offset === 0 || (log.compactedTo <= offset && !hasOtherCompactors)) return this.#truncate(offset, epochs, more);
+    const query = { topic: mirror.topic, partition: partition.partition, spec: 'earliest' as const };
+    const start = (await this.source.admin.listOffsets([query]))[0]?.offset ?? 0;
+    if (start >= offset) return this.#truncate(offset, epochs, more);
+    this.#warnOfNewCopy('records that its source lacks may have replaced earlier ones', 'check for unclean elections');
+    return this.#truncate(start, [], { ...more, matchesTo: offset });
   }
 
   async #truncate(cutOffset: number, epochs: readonly SourceEpochImage[], more: Update = {}): Promise<never> {
@@ -505,7 +534,7 @@ export class MirrorPartition {
       await this.#truncate(missingFrom, [], { source, matchesTo: endOffset });
     }
     const epochs = [{ leaderEpoch, startOffset: 0 }];
-    if (endOffset < log.logEndOffset) await this.#truncate(endOffset, epochs, { source });
+    if (endOffset < log.logEndOffset) await this.#removeDiverging(log, endOffset, epochs, { source });
     await this.#updateController({ source, sourceEpochs: epochs });
     this.#epochs = epochs;
   }

@@ -139,9 +139,11 @@ export class ReplicaLogs {
   }
 
   /** Sets aside and truncates, once, the records that a mirror's source does not have. */
-  cut(partition: ReplicaPartition, { offset, leaderEpoch }: LogCut): void {
+  cut(partition: ReplicaPartition, { offset, endOffset = Infinity, leaderEpoch }: LogCut): void {
     const { logs } = this.options;
     this.#modifyLog(partition, async (log) => {
+      // Appends of the previous leader epoch may be in flight, and an opened log counts as stable.
+      await log.whenStable();
       if (log.latestEpoch >= leaderEpoch || log.logEndOffset <= offset) return;
       const decision = logs.rule.decide(
         destructionTarget('records', log, {
@@ -152,8 +154,10 @@ export class ReplicaLogs {
       );
       if (decision.verdict === 'set-aside') logs.rule.reportSetAside(decision, await logs.copyAside(log, offset));
       await this.#lowerHighWatermark(log, offset);
-      // Retention has passed the cut, but the source's records from there on must be copied.
-      if (offset < log.logStartOffset && partition.isMirror) await log.truncateFullyAndStartAt(offset);
+      // Retention has passed the cut, but the source's records from there on must be copied. An empty log that
+      // ends later than the truncated one has been continued since.
+      const mustRestart = offset < log.logStartOffset && partition.isMirror && log.logEndOffset <= endOffset;
+      if (mustRestart) await log.truncateFullyAndStartAt(offset);
       else await log.truncateTo(Math.max(offset, log.logStartOffset));
     });
   }

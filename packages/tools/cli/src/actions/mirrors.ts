@@ -204,7 +204,11 @@ function waitUntilFollowed(
     const fatalError = all.find(({ progress }) => progress?.error?.retriable === false)?.progress?.error;
     if (fatalError !== undefined && fatalError.errorName === 'INVALID_REQUEST') throw fatalError;
     const state = { done, total: all.length, text: 'partitions are mirroring' };
-    return done < all.length ? state : { ...state, result: topics };
+    // The node that has responded may not know of the change yet.
+    if (done < all.length || topics.length < names.length) return state;
+    // The truncations were read before the progress, so they may be older.
+    const described = await describeMirrors(admin, [link]);
+    return { ...state, result: described.topics.filter(({ topic }) => names.includes(topic)) };
   };
   const interrupted = `Interrupted. Mirroring continues in the background. See "barnabas mirrors describe ${link}".`;
   return waitUntilDone(context, poll, { intervalMs: POLL_INTERVAL_MS, interrupted });
