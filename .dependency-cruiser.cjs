@@ -281,6 +281,9 @@ const table = {
     'services/controller',
     'services/gateway',
     'services/broker',
+    'packages/libraries/connect',
+    'packages/libraries/connectors',
+    'packages/tools/cli',
   ],
 };
 

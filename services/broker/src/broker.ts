@@ -62,7 +62,7 @@ import { repairHandlers } from './repair/repair-handlers.js';
 import { ReplicaPeers } from './repair/replica-peers.js';
 import { replicationService } from './replication-service.js';
 import { brokerStreams } from './replication/broker-streams.js';
-import type { OpenKafkaLink } from './mirror/source-cluster.js';
+import type { LinkAccess, OpenKafkaLink } from './mirror/source-cluster.js';
 import { ReplicaNode } from './replica-node.js';
 import type { ChangeCoordinator, OpenLogs } from './assembly/options.js';
 import { internalTopicGoals } from './coordinator/internal-topic.js';
@@ -101,6 +101,8 @@ export interface BrokerOptions {
   readonly objects?: ObjectStore;
   /** Connects mirrors to Apache Kafka clusters. If absent, such links are rejected. */
   readonly kafkaLink?: OpenKafkaLink;
+  /** Replaces the network and the files that links use. By default they use gRPC and the file system. */
+  readonly linkAccess?: LinkAccess;
   /** Overrides the group coordinator's options. The simulator uses it to inject bugs. */
   readonly coordinator?: ChangeCoordinator;
   /** Sample disks and groups every 30 seconds for HistoryService. Traffic is counted regardless. */
@@ -429,7 +431,7 @@ class Broker implements Role {
 
   async #openNode(assignors: readonly Assignor[]): Promise<ReplicaNode> {
     this.#assertStarting();
-    const { config, openLogs = openLogDisks, coordinator, objects, kafkaLink } = this.options;
+    const { config, openLogs = openLogDisks, coordinator, objects, kafkaLink, linkAccess } = this.options;
     this.#node = await ReplicaNode.open({
       config,
       newDirectoryId: this.#lifecycle.incarnationId,
@@ -437,6 +439,7 @@ class Broker implements Role {
       ...(coordinator === undefined ? {} : { coordinator }),
       ...(objects === undefined ? {} : { objects }),
       kafkaLink,
+      linkAccess,
       assignors,
       confirmLeadership: (sinceMs) => this.#lifecycle.confirmLeadership(sinceMs),
       reportDisks: () => this.#lifecycle.reportNow(),

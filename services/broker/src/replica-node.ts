@@ -300,6 +300,7 @@ export class ReplicaNode {
       image: () => follower.image,
       controller,
       kafkaLink: this.options.kafkaLink,
+      linkAccess: this.options.linkAccess,
       topicDefaults: () => this.options.configs.topicConfig(''),
     });
   }

@@ -32,6 +32,7 @@ import { ADMIN_WRITES } from './handlers/admin-writes.js';
 import { controllerService } from './handlers/controller-service.js';
 import { registerMetrics } from './metrics.js';
 import { membershipOf } from './membership.js';
+import type { Policies } from './core/index.js';
 import { CustomPolicies } from './policies.js';
 import { ControllerRuntime } from './runtime/controller-runtime.js';
 import { handOverWhileHung } from './runtime/hung-disk-handover.js';
@@ -52,6 +53,8 @@ export interface ControllerOptions {
   readonly connector: Connector;
   /** Connects to brokers, whose logs an unclean election compares. By default, `connector` does. */
   readonly brokers?: BrokerRoute;
+  /** Replaces the policies that the configuration names. The simulator loads no modules. */
+  readonly policies?: Policies;
   /** Opens the metadata log in metadata.log.dir. */
   readonly store: StoreFactory;
   /** Lets the scrubber verify the log's files as well as its entries. */
@@ -109,7 +112,7 @@ class ControllerRole implements Role {
     this.#stopped.promise.catch(() => {});
     const { config, environment } = options;
     this.#runtime = new ControllerRuntime({
-      settings: { ...settingsOf(config), policies: this.#policies },
+      settings: { ...settingsOf(config), policies: options.policies ?? this.#policies },
       firstUsers: options.firstUsers,
       brokers: options.brokers ?? { connector: options.connector },
       environment,

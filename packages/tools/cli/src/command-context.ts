@@ -1,5 +1,6 @@
 /** The context passed to every command: the terminal, the global options, and a client that is created on demand. */
 import type { ClientOptions, BarnabasClient } from '@barnabas/client';
+import type { Timers } from '@barnabas/common';
 import type { ByteOutput } from './terminal/byte-output.js';
 import type { Terminal } from './terminal/terminal.js';
 
@@ -23,6 +24,8 @@ export interface CommandContext {
   readonly isTls: boolean;
   /** Security settings, under Kafka's client keys. Undefined means plaintext. */
   readonly security: Readonly<Record<string, string>> | undefined;
+  /** Replaces the system's timers between the polls of a wait. The simulator supplies it. */
+  readonly timers?: Timers;
   /** Runs `use` with a client, and always closes the client afterwards. */
   withClient<T>(use: (client: BarnabasClient) => Promise<T>, options?: WithClientOptions): Promise<T>;
   /** Prints an informational line to standard error. */

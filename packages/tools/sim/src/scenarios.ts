@@ -7,6 +7,7 @@ import { gatewaysScenario } from './gateways/scenario.js';
 import { groupsScenario } from './groups/scenario.js';
 import { healingScenario } from './healing/scenario.js';
 import type { Scenario } from './kernel/report.js';
+import { mirrorsScenario } from './mirrors/scenario.js';
 import { queuesScenario } from './queues/scenario.js';
 import { raftScenario } from './raft/scenario.js';
 import { stallsScenario } from './stalls/scenario.js';
@@ -26,4 +27,5 @@ export const SCENARIOS: readonly Scenario[] = [
   stallsScenario,
   repairScenario,
   carelessScenario,
+  mirrorsScenario,
 ];

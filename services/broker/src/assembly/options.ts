@@ -11,7 +11,7 @@ import type { ProducerIdBlock } from '../handlers/init-producer-id.js';
 import type { Assignor } from '../group/core/index.js';
 import type { GroupCoordinatorOptions } from '../group/group-coordinator.js';
 import type { MirrorController } from '../mirror/link-synchronizer.js';
-import type { OpenKafkaLink } from '../mirror/source-cluster.js';
+import type { LinkAccess, OpenKafkaLink } from '../mirror/source-cluster.js';
 import type { BrokerHistory } from '../history/broker-history.js';
 import type { ReplicaPeers } from '../repair/replica-peers.js';
 import type { LeaderStream } from '../replication/messages.js';
@@ -43,6 +43,7 @@ export interface ReplicaNodeOptions {
   /** Tiered storage for older segments. If absent, they stay on the local disk. */
   readonly objects?: ObjectStore;
   readonly kafkaLink?: OpenKafkaLink | undefined;
+  readonly linkAccess?: LinkAccess | undefined;
   /** The assignors listed in group.consumer.assignors. */
   readonly assignors: readonly Assignor[];
   readonly configs: TopicConfigs;

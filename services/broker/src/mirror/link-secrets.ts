@@ -1,10 +1,12 @@
 /** Detects that a file which a link's connection reads only once has been replaced. */
 import { createHash } from 'node:crypto';
-import { readTextFile } from '@barnabas/common/text';
 import type { mirrorConfig } from '@barnabas/metadata';
 
 /** A digest of the files' contents. Undefined if one is unreadable or empty, as it may be while it is replaced. */
-export function digestOfSecrets(config: ReturnType<typeof mirrorConfig.parse>): string | undefined {
+export function digestOfSecrets(
+  config: ReturnType<typeof mirrorConfig.parse>,
+  readTextFile: (file: string | URL) => string,
+): string | undefined {
   const token = config['sasl.oauthbearer.token.endpoint.url'];
   const hash = createHash('sha256');
   try {

@@ -25,7 +25,7 @@ import { MirrorMetrics } from './mirror-metrics.js';
 import { MirrorPartition } from './mirror-partition.js';
 import type { UpdateController } from './mirror-partition.js';
 import { SourceCluster } from './source-cluster.js';
-import type { OpenKafkaLink } from './source-cluster.js';
+import type { LinkAccess, OpenKafkaLink } from './source-cluster.js';
 import { promotedMirrorOf } from './reverse-mirrors.js';
 import { notServingError } from '../not-available.js';
 
@@ -40,6 +40,7 @@ export interface MirrorsOptions {
   /** This broker's epoch, or undefined while it is not registered. */
   readonly brokerEpoch: () => number | undefined;
   readonly kafkaLink?: OpenKafkaLink | undefined;
+  readonly linkAccess?: LinkAccess | undefined;
   /** The configuration of a topic that sets no key. */
   readonly topicDefaults: () => TopicConfig;
   readonly onFault: (fault: Error) => void;
@@ -214,11 +215,11 @@ export class Mirrors {
   }
 
   #connect(link: string): SourceCluster | undefined {
-    const { image, environment, kafkaLink, onFault } = this.#options;
+    const { image, environment, kafkaLink, linkAccess: access, onFault } = this.#options;
     const entries = image().configs.mirrors.get(link);
     if (entries === undefined) return undefined;
     try {
-      const source = new SourceCluster({ link, entries, environment, kafkaLink, onFault });
+      const source = new SourceCluster({ link, entries, environment, kafkaLink, access, onFault });
       this.#sources.set(link, source);
       this.#unusable.delete(link);
       return source;

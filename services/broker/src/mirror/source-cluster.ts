@@ -42,12 +42,19 @@ export type OpenKafkaLink = (options: {
   readonly onFault: (fault: Error) => void;
 }) => KafkaLink;
 
+/** Replaces the network and the files that links use. The simulator supplies it. */
+export interface LinkAccess {
+  connector(clientId: string, security: SecuritySettings): Connector;
+  readonly readFile: (file: string | URL) => string;
+}
+
 export interface SourceClusterOptions {
   readonly link: string;
   /** The link's configuration, as stored in the metadata log. */
   readonly entries: ReadonlyMap<string, string>;
   readonly environment: Environment;
   readonly kafkaLink: OpenKafkaLink | undefined;
+  readonly access?: LinkAccess | undefined;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -65,24 +72,27 @@ export class SourceCluster {
   readonly #client: BarnabasClient;
   /** Undefined if the source is a Barnabas cluster. */
   readonly #kafka: KafkaLink | undefined;
+  readonly #readFile: LinkAccess['readFile'];
   readonly #secrets: string | undefined;
   #clusterId = '';
 
   /** Throws INVALID_CONFIG, for example if a file is missing. */
-  constructor({ link, entries, environment, kafkaLink = noKafkaLink, onFault }: SourceClusterOptions) {
+  constructor({ link, entries, environment, kafkaLink = noKafkaLink, access, onFault }: SourceClusterOptions) {
     this.link = link;
     this.entries = entries;
     this.config = mirrorConfig.parse(Object.fromEntries(entries));
     const { clock, timers, random, logger } = environment;
     const clientId = `mirror-${link}`;
     const servers = this.config['bootstrap.servers'] ?? '';
+    this.#readFile = access?.readFile ?? readTextFile;
     // First, so that a file which changes during construction counts as replaced.
-    this.#secrets = digestOfSecrets(this.config);
-    const security = securityOf(this.config);
+    this.#secrets = digestOfSecrets(this.config, this.#readFile);
+    const security = securityOf(this.config, this.#readFile);
     const isKafka = this.config['source.type'] === 'kafka';
     this.#kafka = isKafka ? kafkaLink({ servers, clientId, security, timers, onFault }) : undefined;
+    const connection = access === undefined ? { security } : { connector: access.connector(clientId, security) };
     this.#client = new BarnabasClient({
-      ...(this.#kafka?.reached ?? { bootstrap: servers, route: this.config.route, security }),
+      ...(this.#kafka?.reached ?? { bootstrap: servers, route: this.config.route, ...connection }),
       clientId,
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
       defaultApiTimeoutMs: 2 * REQUEST_TIMEOUT_MS,
@@ -110,7 +120,7 @@ export class SourceCluster {
 
   /** Whether a file with a password, token or certificate has been replaced since this connection read it. */
   get hasStaleSecrets(): boolean {
-    const current = digestOfSecrets(this.config);
+    const current = digestOfSecrets(this.config, this.#readFile);
     return current !== undefined && current !== this.#secrets;
   }
 
@@ -148,7 +158,7 @@ function noKafkaLink(): never {
   throw new BarnabasError('INVALID_CONFIG', reason);
 }
 
-function securityOf(config: LinkConfig) {
+function securityOf(config: LinkConfig, readFile: LinkAccess['readFile']) {
   const text = (key: keyof LinkConfig & string): Record<string, string> => {
     const value = config[key];
     return typeof value === 'string' ? { [key]: value } : {};
@@ -162,13 +172,13 @@ function securityOf(config: LinkConfig) {
     ...text('sasl.mechanism'),
     ...text('sasl.username'),
     ...text('sasl.oauthbearer.token.endpoint.url'),
-    ...(password === null ? {} : { 'sasl.password': secretIn(password) }),
+    ...(password === null ? {} : { 'sasl.password': secretIn(password, readFile) }),
   };
 }
 
-function secretIn(file: string): string {
+function secretIn(file: string, readFile: LinkAccess['readFile']): string {
   try {
-    return readTextFile(file).trimEnd();
+    return readFile(file).trimEnd();
   } catch (error) {
     const reason = messageOf(error);
     throw new BarnabasError('INVALID_CONFIG', `Cannot read sasl.password.location: ${reason}`);

@@ -1,4 +1,5 @@
 /** Polls until an operation completes, for commands with --wait. Ctrl-C stops the polling but not the operation. */
+import { sleep } from '@barnabas/common';
 import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { CommandContext } from '../command-context.js';
 import { CliError, EXIT_INTERRUPTED } from '../errors.js';
@@ -25,6 +26,7 @@ export async function waitUntilDone<T>(
   { intervalMs, interrupted }: WaitOptions,
 ): Promise<T> {
   const { interrupted: signal } = context.terminal;
+  const { timers } = context;
   const bar = await startProgressBar(context.terminal);
   try {
     for (;;) {
@@ -32,7 +34,7 @@ export async function waitUntilDone<T>(
       bar.update(done, total, text);
       if (result !== undefined) return result;
       // An interrupted sleep rejects. The signal check below ends the loop.
-      if (!signal.aborted) await sleepUnlessAborted(intervalMs, signal);
+      if (!signal.aborted) await (timers ? sleep(timers, intervalMs) : sleepUnlessAborted(intervalMs, signal));
       if (signal.aborted) throw new CliError(interrupted, EXIT_INTERRUPTED);
     }
   } finally {

@@ -6,6 +6,8 @@ import type { ClusterBug, BugContext } from './injected-bugs/injected-bug.js';
 import type { GroundTruth } from './truth/ground-truth.js';
 
 export interface ClusterEnvironment extends BugContext {
+  /** Distinguishes the names of this cluster's machines from those of another cluster on the same network. */
+  readonly namePrefix?: string;
   readonly network: Network;
   readonly truth: GroundTruth;
   readonly bug: ClusterBug;

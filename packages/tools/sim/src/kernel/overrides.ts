@@ -8,3 +8,10 @@ export function withOverrides<T extends object>(target: T, overrides: Partial<T>
     },
   });
 }
+
+/** Replaces a method of a prototype or class. Returns a function that restores it. */
+export function replaceMethod<T, K extends keyof T>(owner: T, method: K, wrap: (original: T[K]) => T[K]): () => void {
+  const original = owner[method];
+  owner[method] = wrap(original);
+  return () => void (owner[method] = original);
+}

@@ -41,6 +41,10 @@ export class OrdinaryLife {
     this.#run().catch((error: unknown) => sim.fail(error));
   }
 
+  get isIdle(): boolean {
+    return this.#current === undefined;
+  }
+
   sleep(ms: number): Promise<void> {
     return this.#scope.delay(ms, 'waits');
   }

@@ -1,5 +1,6 @@
 /** A machine running a program that uses the real client. It has no faults of its own, and exits only if killed. */
 import { BarnabasClient } from '@barnabas/client';
+import type { ClientOptions } from '@barnabas/client';
 import { noMetrics } from '@barnabas/common';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
@@ -11,6 +12,8 @@ import type { ClusterEnvironment } from '../environment.js';
 export class ClientProcess {
   readonly scope: Scope;
   readonly client: BarnabasClient;
+  /** For code that creates its own clients in this process. */
+  readonly options: ClientOptions;
   readonly connector: Connector;
   readonly #host: Host;
 
@@ -30,14 +33,15 @@ export class ClientProcess {
       onFault: (fault) => env.fail(fault),
     });
     this.connector = connector;
-    this.client = new BarnabasClient({
-      bootstrap: Array.from({ length: plan.brokers }, (_, index) => `broker-${index + 1}:7700`),
+    this.options = {
+      bootstrap: Array.from({ length: plan.brokers }, (_, index) => `${env.namePrefix ?? ''}broker-${index + 1}:7700`),
       connector,
       environment: { clock: scheduler.clock(), timers: this.scope, random: rng, logger, metrics: noMetrics },
       requestTimeoutMs: 2000,
       defaultApiTimeoutMs: 10_000,
       socketConnectionSetupTimeoutMs: 2000,
-    });
+    };
+    this.client = new BarnabasClient(this.options);
   }
 
   kill(): void {

@@ -72,7 +72,7 @@ export abstract class RoleNode {
   }
 
   get name(): string {
-    return `${this.kind}-${this.id}`;
+    return `${this.env.namePrefix ?? ''}${this.kind}-${this.id}`;
   }
 
   /** The node's value of barnabas.machine. */

@@ -187,6 +187,10 @@ export class GroundTruth {
         });
         return result;
       },
+      configure: (config) => {
+        log.configure(config);
+        replica.isCompacted ||= isCompacted(log);
+      },
       truncateTo: async (offset) => {
         await log.truncateTo(offset);
         replica.cutTo(log.logEndOffset);
