@@ -247,6 +247,23 @@ describe('added partitions', () => {
     },
   );
 
+  test('a table continues with its state as the error advises', async () => {
+    const first = await start('a', (builder) => builder.table('web', {}, { name: 'rows' }).toStream().to('out'));
+    await sendKeys('1');
+    await expectOutput('1');
+    await until(() => output.length === KEYS.length);
+    await first.close();
+    await grow();
+    const second = await start('a', (builder) =>
+      builder.stream('web').repartition({ partitions: 2 }).toTable({ name: 'rows' }).toStream().to('out'),
+    );
+    const rowOf = (key: string) => second.keyValueStore('rows').flatMap((store) => store.get(key) ?? []);
+    await until(() => second.state === 'RUNNING' && second.keyValueStore('rows').length === 2);
+    expect(KEYS.flatMap(rowOf).join('')).toBe('11111111');
+    await sendKeys('2');
+    await until(() => KEYS.flatMap(rowOf).join('') === '22222222');
+  });
+
   test('an application that starts at the latest records keeps that position, and reads an added partition fully', async () => {
     const copy: Build = (builder) => builder.stream('web').to('out');
     await send('web', 0, 'before');

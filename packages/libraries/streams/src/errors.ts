@@ -41,7 +41,7 @@ export class PartitionCountError extends StreamsError {
       'TOPOLOGY',
       `The partition count of input topic ${topic} has changed from ${before} to ${now}, so its keys no longer arrive at the tasks that have their state. ` +
         `Stop all instances, call repartition({ partitions: ${before} }) on its stream before the first stateful step (for a table: stream().repartition().toTable()), and start them again. ` +
-        'Stores with explicit names keep their state. If a store has a generated name, or the input was not partitioned by the default partitioner, also reset the application. A reset alone would split the results of a key.',
+        'Stores with explicit names keep their state. If a store has a generated name or no changelog, or the input was not partitioned by the default partitioner, also reset the application. A reset alone would split the results of a key.',
     );
   }
 }

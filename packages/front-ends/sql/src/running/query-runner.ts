@@ -169,10 +169,14 @@ export class QueryRunner {
   }
 }
 
-/** Only a table is read without repartitioning, and the remedy of Streams does not apply to it. */
+/** Replaces the remedies of Streams, which do not apply to a query. Only a table is read without repartitioning. */
 function problemOf(error: unknown): string {
   const cause = error instanceof BarnabasError ? error.cause : error;
-  if (!(cause instanceof PartitionCountError)) return messageOf(error);
+  if (!(cause instanceof PartitionCountError))
+    return messageOf(error).replace(
+      /Reset the application(, or use a different application id)?/,
+      'Drop and create the query again',
+    );
   const { topic, before, now } = cause;
   return `the partition count of topic ${topic} has changed from ${before} to ${now}, so the rows of its table have moved away from the query's state; write the table's current rows to a new topic, define the table on that topic, and drop and create the query again`;
 }

@@ -105,6 +105,7 @@ export class SourceRun {
       retrying: (message) => retrying.set('connector', message),
     });
     this.#run.started();
+    this.#writer.startRenewing();
     try {
       await this.#copy();
     } catch (error) {

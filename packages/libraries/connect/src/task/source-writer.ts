@@ -6,12 +6,15 @@
  * The task continues while a transaction commits, and the records that it returns meanwhile share the next one. A
  * source that returns one record at a time therefore does not wait for a commit per record.
  *
+ * An idle task commits a tombstone now and then, so that its transactional id does not expire. Otherwise its next
+ * transaction would fail, and a source that cannot read again, such as syslog, would lose those records.
+ *
  * Invariants:
  *   SW1  an offset is committed only if every record up to it was written
  *   SW2  nothing is written after a failure: the task restarts from the last committed offsets
  */
 import type { Producer, ProducerRecord } from '@barnabas/client';
-import { toError } from '@barnabas/common';
+import { every, toError } from '@barnabas/common';
 import type { Clock, Timer, Timers } from '@barnabas/common';
 import type { SourceRecord } from '../api.js';
 import type { Count } from './task-counters.js';
@@ -20,6 +23,10 @@ import type { SourceOffsets } from '../storage/source-offsets.js';
 
 /** Maximum records queued while the previous transaction completes. */
 const MAX_QUEUED = 5_000;
+/** Much shorter than the default of transactional.id.expiration.ms. */
+const RENEW_MS = 3_600_000;
+/** A source partition that never has an offset. */
+const RENEWAL = { 'barnabas.renewal': true };
 
 export interface SourceWriterOptions {
   readonly producer: Producer;
@@ -51,12 +58,20 @@ export class SourceWriter {
   readonly #failed = new AbortController();
   #isOpen = false;
   #timer: Timer | undefined;
+  #renewal: Timer | undefined;
+  #hasCommitted = false;
   /** Serializes operations, so that a timed commit never overlaps a batch write. */
   #tail: Promise<void> = Promise.resolve();
 
   constructor(options: SourceWriterOptions) {
     this.#options = options;
     this.#producer = options.producer;
+  }
+
+  /** Keeps the transactional id from expiring, until `abandon`. */
+  startRenewing(): void {
+    const { isTransactional, timers } = this.#options;
+    if (isTransactional) this.#renewal = every(timers, RENEW_MS, () => this.#renew());
   }
 
   /** Resolves when there is capacity for more records. Rejects if this or an earlier write failed. */
@@ -117,6 +132,7 @@ export class SourceWriter {
 
   /** Stops without committing anything further. */
   async abandon(): Promise<void> {
+    this.#renewal?.cancel();
     this.#timer?.cancel();
     this.#fail(new Error('The task has stopped'));
     await this.#tail;
@@ -138,6 +154,19 @@ export class SourceWriter {
   #commitInTime(): void {
     // A failure is stored and thrown by the next call.
     void this.commit().catch(() => undefined);
+  }
+
+  /** A failure is stored and thrown by the next call. */
+  #renew(): void {
+    const renewed = this.#enqueue(async () => {
+      const isIdle = !this.#hasCommitted && !this.#isOpen;
+      this.#hasCommitted = false;
+      if (!isIdle) return;
+      await this.#open();
+      this.#send(this.#options.offsetRecord(RENEWAL, null));
+      await this.#commitOffsets();
+    });
+    renewed.catch(() => undefined);
   }
 
   async #open(): Promise<void> {
@@ -164,6 +193,7 @@ export class SourceWriter {
       throw error;
     }
     count('commits');
+    this.#hasCommitted = true;
     count('commitSeconds', (clock.monotonic() - startedMs) / 1_000);
     this.#committed.push(...this.#uncommitted);
     this.#uncommitted = [];

@@ -10,6 +10,7 @@ import { redactor, referencesIn, resolveSecrets } from '../config/secrets.js';
 import { workerSettings } from '../config/worker-keys.js';
 import { environmentOf } from '../environment.js';
 import { rewordError } from '../errors.js';
+import { isError } from '../storage/topics.js';
 import { TaskCounter } from './task-counters.js';
 import { Gate } from './task-waits.js';
 import { RetryStatus } from './retry-status.js';
@@ -19,6 +20,8 @@ import type { RunningTask, TaskListener, TaskRun, TaskSpec } from './task-spec.j
 
 const STOP_HINT_MS = 1_000;
 const CLOSE_MS = 1_000;
+/** An id that is lost sooner than this has not expired. */
+const MIN_IDLE_MS = 1_000;
 
 export function startTask(spec: TaskSpec, connector: Connector, listener: TaskListener): RunningTask {
   const stop = new AbortController();
@@ -77,12 +80,27 @@ async function run(
     taskConfig: withDefaults(keys, { name: spec.connector, ...taskConfig }),
   };
   try {
-    await work(taskRun, connector);
+    while (await hasExpiredIn(work(taskRun, connector), taskRun)) {
+      taskRun.listener.onLog('info', 'Restarting the task, because its transactional id has expired');
+    }
   } catch (thrown) {
     throw rewordError(toError(thrown), redact);
   } finally {
     retrying.end();
     counter.flush();
+  }
+}
+
+/** Returns whether a run has ended only because its transactional id expired, which is not a failure of the task. */
+async function hasExpiredIn(running: Promise<void>, { clock, signal }: TaskRun): Promise<boolean> {
+  const startedMs = clock.monotonic();
+  try {
+    await running;
+    return false;
+  } catch (error) {
+    const isExpired = isError(error, 'INVALID_PRODUCER_ID_MAPPING') && clock.monotonic() - startedMs >= MIN_IDLE_MS;
+    if (!isExpired || signal.aborted) throw error;
+    return true;
   }
 }
 
