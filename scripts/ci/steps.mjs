@@ -193,6 +193,7 @@ const background = {
   ...simulation('repair', 10, 40),
   ...simulation('cleanup', 6, 10),
   ...simulation('mirrors', 6, 60),
+  ...simulation('applications', 6, 60),
   ...simulation('raft', 60, 300, 1001),
   ...simulation('broker', 40, 100),
   model: { run: 'suite model' },

@@ -1,4 +1,5 @@
 /** The list of available scenarios. */
+import { applicationsScenario } from './applications/scenario.js';
 import { brokerScenario } from './broker/scenario.js';
 import { carelessScenario } from './careless/scenario.js';
 import { cleanupScenario } from './cleanup/scenario.js';
@@ -28,4 +29,5 @@ export const SCENARIOS: readonly Scenario[] = [
   repairScenario,
   carelessScenario,
   mirrorsScenario,
+  applicationsScenario,
 ];

@@ -1,0 +1,3 @@
+/** A worker without its REST API, for the simulator. */
+export { Operations } from './worker/operations.js';
+export { Worker } from './worker/worker.js';
