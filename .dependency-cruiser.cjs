@@ -284,7 +284,6 @@ const table = {
     'services/controller',
     'services/gateway',
     'services/broker',
-    'packages/libraries/connect',
     'packages/libraries/connectors',
     'packages/tools/cli',
   ],

@@ -157,6 +157,15 @@ test('a second streams instance keeps a standby copy of a store that is fed by a
   expect(await copied.promise).toMatchObject({ store: 'prices', startOffset: 0, endOffset: 1 });
 });
 
+test('a store that is fed by a source topic is not restored after partitions were added to that topic', async () => {
+  const first = await start(pricingTopology(), 'a');
+  await send('prices', 'tea', '5');
+  await waitForStoreValue(first, 'prices', 'tea', '5');
+  await first.close();
+  for (const topic of ['prices', 'orders']) cluster.addPartitions(topic, 2);
+  await expect(start(pricingTopology(), 'a')).rejects.toThrow('prices has changed from 1 to 2');
+});
+
 test('a read-only state store rejects writes from processors other than its own updater', () => {
   const driver = new TopologyTestDriver(pricingTopology(undefined, true));
   driver.createInputTopic('prices').pipeInput('tea', '5');

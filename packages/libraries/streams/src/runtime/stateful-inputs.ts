@@ -67,7 +67,7 @@ export class StatefulInputs {
     }
     this.parts.notices.warn(
       `Input topic ${topic} has keys outside the partitions that the default partitioner assigns them`,
-      'none if its producers use another partitioner; if partitions were added to it, a key has a result for each of its partitions, so call repartition() before the first stateful step and reset the application',
+      'ignore this if its producers use another partitioner; if partitions were added to it, a key has a result for each of its partitions, so call repartition() before the first stateful step and reset the application',
     );
   }
 
