@@ -275,15 +275,18 @@ describe('corrupt segment end records', () => {
   it('entries that an interrupted deletion has left below the log start are not damage', async () => {
     let log = await world.open({ segmentBytes: 100 });
     await fill(log, 3);
-    const [first] = disk().written.range({ chunkBytes: 1 });
-    if (first === undefined) throw new Error('the log is empty');
     for (const offset of [2, 5]) {
       await log.deleteRecordsBefore(offset);
       await fill(log, 3);
     }
     world.crash();
     const store = await world.memory.open(ORDERS_LOCATION);
-    await store.write([{ type: 'put', ...first }], { sync: true });
+    // The first deletion is lost in part, and the second one is not.
+    const deleted = keys().filter(({ offset, kind }) => offset >= (kind === 'segmentEnd' ? 2 : 1) && offset < 5);
+    await store.write(
+      deleted.map(({ key }) => ({ type: 'del', key })),
+      { sync: true },
+    );
     await store.close();
     log = await world.open({ segmentBytes: 100 });
     expect([log.logStartOffset, log.logEndOffset]).toEqual([5, 9]);
