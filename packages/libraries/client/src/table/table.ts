@@ -45,7 +45,7 @@ export class Table {
   readonly #timeoutMs: number;
   readonly #topicTimeoutMs: number | undefined;
   readonly #follower: TopicFollower;
-  readonly #producer: Producer;
+  #producer: Producer;
   readonly #rows = new TableRows((key) => this.#partitionOf(key));
   readonly #retention: TableRetention | undefined;
   #topicId = '';
@@ -232,6 +232,7 @@ export class Table {
   #follow({ topicId, partitions }: TopicMetadata): void {
     if (topicId !== this.#topicId) {
       this.#follower.unfollow();
+      if (this.#topicId !== '') this.#replaceProducer();
       try {
         for (let partition = 0; partition < this.#partitionCount; partition++) this.#reset(partition);
       } catch (error) {
@@ -242,6 +243,12 @@ export class Table {
     this.#topicId = topicId;
     this.#partitionCount = partitions.length;
     this.#follower.follow(partitions.length);
+  }
+
+  /** The new topic does not know the old producer's sequence numbers. Its pending writes fail with the old topic. */
+  #replaceProducer(): void {
+    void this.#producer.close(0).catch(() => undefined);
+    this.#producer = new Producer(this.#router, { lingerMs: 0 });
   }
 
   #apply({ key, value: stored, partition, offset, timestamp }: Omit<ConsumerRecord, 'topic' | 'headers'>): void {

@@ -134,6 +134,7 @@ export class GatewayLife {
     const old = new Set(committed.requestProducers);
     const broker = rng.pick(brokers);
     const { process } = broker;
+    this.inventory.hasBeenIdle = true;
     await passTime(life, rng.between(1, 3) * WEEK_MS);
     if (broker.isServing && broker.process === process) await restartFromCopy(this.world, life, broker, old);
   }

@@ -15,6 +15,8 @@ const KEYS = Array.from({ length: 6 }, (_, index) => `item-${index}`);
 
 export class Inventory implements Workload {
   readonly name = 'table';
+  /** Whether the program has written nothing for longer than producer.id.expiration.ms. */
+  hasBeenIdle = false;
   readonly #client: ThinClient;
   readonly #values = new Map<string, string>();
   #table: Table | undefined;
@@ -47,7 +49,8 @@ export class Inventory implements Workload {
   }
 
   causes(): readonly RegExp[] {
-    return [];
+    // A partition forgets an idle producer, so it cannot tell whether a write whose response was lost is a retry.
+    return this.hasBeenIdle ? [/^UNKNOWN_PRODUCER_ID: An earlier attempt had an unknown outcome/] : [];
   }
 
   expected(): Results {
