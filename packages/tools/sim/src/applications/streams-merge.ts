@@ -28,6 +28,8 @@ export class StreamsMerge implements Application {
   readonly #hasPattern: boolean;
   readonly #isExactlyOnce: boolean;
   readonly #copies = new Map<string, number>();
+  /** How often each value is in any input, deleted or not. A write that is retried across a leap of time may repeat. */
+  readonly #inputs = new Map<string, number>();
   #wasDeleted = false;
 
   constructor(private readonly world: ApplicationsWorld) {
@@ -35,6 +37,8 @@ export class StreamsMerge implements Application {
     this.#writer = new InputWriter(world);
     this.#hasPattern = rng.chance(0.5);
     this.#isExactlyOnce = rng.chance(0.5);
+    for (const topic of [KEPT, DELETABLE])
+      world.records.onRecord(topic, ({ value }) => this.#inputs.set(value, (this.#inputs.get(value) ?? 0) + 1));
     world.records.onRecord(OUTPUT, ({ value }) => {
       world.counters.count('results');
       this.#copies.set(value, this.#isExactlyOnce ? (this.#copies.get(value) ?? 0) + 1 : 1);
@@ -93,13 +97,16 @@ export class StreamsMerge implements Application {
   }
 
   expected(): Results {
-    return tally([KEPT, DELETABLE].flatMap((topic) => this.world.records.of(topic).map(({ value }) => value)));
+    const values = [KEPT, DELETABLE].flatMap((topic) => this.world.records.of(topic).map(({ value }) => value));
+    return tally(this.#isExactlyOnce ? values : new Set(values));
   }
 
   /** A record of a deleted topic may or may not have been copied, but not twice. */
   actual(): Results {
     const expected = this.expected();
-    return new Map([...this.#copies].filter(([value, copies]) => expected.has(value) || copies > 1));
+    return new Map(
+      [...this.#copies].filter(([value, copies]) => expected.has(value) || copies > (this.#inputs.get(value) ?? 0)),
+    );
   }
 
   #createDeletable(life: OrdinaryLife): Promise<void> {

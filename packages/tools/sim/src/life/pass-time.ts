@@ -7,6 +7,9 @@
  * suspension of all machines. Choose `leaps` so that a leap is shorter than any period within which a running process
  * must renew something.
  *
+ * An idempotent write that is in flight across a leap can be stored twice, because its producer's state has expired.
+ * Take the inputs of a check from the logs.
+ *
  * `scheduler.elapsedMs` and the deadline of `events.until` exclude the skipped time. `scheduler.clock()` includes it.
  */
 import type { OrdinaryLife } from './ordinary-life.js';
