@@ -3,7 +3,7 @@
  * continues them and has removed nothing from them, and otherwise reads the whole partition again.
  *
  * Invariant:
- *   BAK5  a copy has no record that the log had removed before the copy began
+ *   BAK6  a copy has no record that the log had removed before the copy began
  */
 import { FetchSession, removedTransactions, transactionsAtGap } from '@barnabas/client/internals';
 import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
