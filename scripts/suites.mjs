@@ -49,6 +49,10 @@ export const suites = {
     connect: ['Connect while workers are killed', program('faults/connect/main')],
     connectors: ['the bundled connectors against real servers, under faults', program('faults/connectors/main')],
     mirrors: ['failover to a mirror cluster, and failback', program('faults/mirrors/main')],
+    'ordinary-life': [
+      'Streams, SQL and a sink through a deployment, added partitions and a failback',
+      program('faults/ordinary-life/main'),
+    ],
     security: ['securing a running cluster and renewing its certificates', program('faults/security/main')],
     overload: ["thousands of clients under the chart's memory limits, in cgroups", program('faults/overload/main')],
     alerts: ['each alert fires, and its runbook resolves it', program('faults/alerts/main')],

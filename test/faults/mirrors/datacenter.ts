@@ -11,6 +11,8 @@ import type { LoggedRecord, Position } from './checker.js';
 export interface SiteOptions {
   readonly name: string;
   readonly brokers: number;
+  /** Default: none. With a gateway, clients and commands start there. */
+  readonly gateways?: number;
   readonly dataDir: string;
   readonly onProblem: (problem: string) => void;
 }
@@ -27,9 +29,9 @@ export class Site {
     readonly cluster: ProcessCluster,
   ) {}
 
-  static async start({ name, brokers, dataDir, onProblem }: SiteOptions): Promise<Site> {
+  static async start({ name, brokers, gateways = 0, dataDir, onProblem }: SiteOptions): Promise<Site> {
     const cluster = await ProcessCluster.start({
-      shape: { controllers: 1, brokers, gateways: 0 },
+      shape: { controllers: 1, brokers, gateways },
       dataDir: path.join(dataDir, name),
       set: {
         ...NO_BROKER_TIMEOUTS,
@@ -51,10 +53,7 @@ export class Site {
   }
 
   get bootstrap(): string {
-    return this.cluster
-      .of('broker')
-      .map(({ address }) => address)
-      .join(',');
+    return [...this.cluster.of('gateway'), ...this.cluster.of('broker')].map(({ address }) => address).join(',');
   }
 
   get pids(): readonly number[] {
