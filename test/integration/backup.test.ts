@@ -5,7 +5,7 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';
-import { readShareGroupState, writeShareGroupState } from '@barnabas/client';
+import { checkPosition, readShareGroupState, writeShareGroupState } from '@barnabas/client';
 import type { BarnabasClient } from '@barnabas/client';
 import { command } from '../support/command';
 import { addressOf, Nodes, readAll, until } from '../support/nodes';
@@ -381,3 +381,38 @@ test('rejects a cluster before it encrypts the backup of another', async () => {
   });
   await run(owner, 'backup', 'list', directory);
 }, 240_000);
+
+test('a restored topic continues the deleted one up to the backup, also after a second restore', async () => {
+  const node = await nodes.start({ name: 'only', config: CONFIG });
+  const [at, client, directory] = [node.bootstrap ?? '', nodes.client(node), nodes.directory('backup')];
+  const admin = client.admin();
+  const place = { topic: 'orders', partition: 0 };
+  const [created] = await admin.createTopics([{ name: 'orders', partitions: 2 }]);
+  await send(client, 0, 6);
+  await run(at, 'backup', 'create', directory);
+  await send(client, 6, 8);
+  const consumer = client.consumer({ autoOffsetReset: 'earliest' });
+  await consumer.assign([{ ...place, position: 'earliest' }]);
+  const seen: string[] = [];
+  const readUpTo = (last: string) =>
+    until(async () => {
+      for (const { value } of await consumer.poll(100)) seen.push(String(value));
+      return seen.includes(last);
+    });
+  await readUpTo('6');
+  const restore = async () => {
+    await admin.deleteTopics(['orders']);
+    await run(at, 'backup', 'restore', directory, '--topic', 'orders');
+  };
+  await restore();
+  await send(client, 8, 12);
+  await readUpTo('10');
+  expect(seen).toEqual(['0', '2', '4', '6', '8', '10']);
+  await consumer.close();
+
+  await run(at, 'backup', 'create', directory);
+  await restore();
+  const [lineage] = await admin.describeLineages([place]);
+  const check = (offset: number) => lineage && checkPosition(lineage, { topicId: created?.topicId ?? '', offset });
+  expect([check(3)?.kind, check(4)]).toEqual(['valid', { kind: 'diverged', offset: 3 }]);
+}, 180_000);
