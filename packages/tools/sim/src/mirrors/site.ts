@@ -7,6 +7,7 @@ import { clientSecurity, createConnector } from '@barnabas/rpc';
 import type { Connector, SecuritySettings } from '@barnabas/rpc';
 import type { OutgoingCall, Transport } from '@barnabas/rpc/transport';
 import type { ClusterEnvironment } from '../cluster/environment.js';
+import type { Network } from '../cluster/network/network.js';
 import { BrokerNode } from '../cluster/nodes/broker-node.js';
 import { ControllerNode } from '../cluster/nodes/controller-node.js';
 import type { RoleNode } from '../cluster/nodes/role-node.js';
@@ -14,10 +15,20 @@ import type { ClusterPlan } from '../cluster/plan.js';
 import { GroundTruth } from '../cluster/truth/ground-truth.js';
 import { withOverrides } from '../kernel/overrides.js';
 import type { Simulation } from '../kernel/simulation.js';
+import type { MirrorsBug } from './injected-bugs.js';
 import { REJECTED_KEY } from './plan.js';
-import type { MirrorsWorld } from './world.js';
+import type { MirrorsPlan } from './plan.js';
 
 export const LINK_USER = 'mirror';
+
+/** The run that both clusters are part of. */
+interface SiteContext extends Simulation {
+  readonly plan: MirrorsPlan;
+  readonly network: Network;
+  readonly bug: MirrorsBug;
+  readonly west: Site;
+  readonly east: Site;
+}
 
 export class Site {
   readonly env: ClusterEnvironment;
@@ -29,7 +40,7 @@ export class Site {
   passwordFile = 'secret-0';
 
   constructor(
-    readonly world: MirrorsWorld,
+    readonly world: SiteContext,
     readonly name: 'west' | 'east',
   ) {
     const truth = new GroundTruth({
