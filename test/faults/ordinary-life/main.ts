@@ -6,7 +6,7 @@
  * Exits with status 0 if they do. Otherwise exits with status 1, and keeps the data and logs.
  */
 import assert from 'node:assert/strict';
-import type { MirrorLinkDescription, MirrorTopicDescription } from '@barnabas/client';
+import type { MirrorLinkDescription, MirrorProgress } from '@barnabas/client';
 import { endWith, withDataDirectory } from '../../support/suite-helpers.js';
 import { waitFor } from '../../support/until.js';
 import { Site } from '../mirrors/datacenter.js';
@@ -15,7 +15,12 @@ import { Application } from './application.js';
 const QUERY = `CREATE STREAM orders (id BIGINT, user VARCHAR, amount BIGINT);
   CREATE TABLE spending AS SELECT user, sum(amount) AS total FROM orders GROUP BY user;`;
 
-type Link = MirrorLinkDescription & { readonly topics: readonly MirrorTopicDescription[] };
+type Link = MirrorLinkDescription & {
+  readonly topics: readonly {
+    readonly topic: string;
+    readonly partitions: readonly { readonly progress?: MirrorProgress }[];
+  }[];
+};
 
 async function topicsOf(site: Site): Promise<readonly string[]> {
   const client = site.client('operator');

@@ -25,6 +25,19 @@ test('a table loads existing rows, and reflects later writes and deletions', asy
   expect([table.has('b'), String(table.get('d')), table.size]).toEqual([false, 'new', 3]);
 });
 
+test('a table resumes after a log was offline', async () => {
+  await harness.run(harness.client.producer().send({ topic: 'stock', key: 'a', value: '1' }));
+  const { clock } = harness.environment;
+  const onlineAtMs = clock.monotonic() + 10_000;
+  harness.cluster.intercept(({ method, message }) =>
+    method === 'ListOffsets' && /earliest/.test(JSON.stringify(message)) && clock.monotonic() < onlineAtMs
+      ? { kind: 'error', error: 'KAFKA_STORAGE_ERROR' }
+      : undefined,
+  );
+  expect(rowsOf(await open())).toEqual(['a=1']);
+  expect(clock.monotonic()).toBeGreaterThanOrEqual(onlineAtMs);
+});
+
 test('opening a table on a missing topic fails within seconds, unless a timeout is given', async () => {
   const { client, environment } = harness;
   const opening = client.table('later', { timeoutMs: 20_000 });

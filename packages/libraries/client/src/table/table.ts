@@ -16,6 +16,9 @@ import { TopicFollower } from './topic-follower.js';
 
 export type { TableChange, TableRow };
 
+const RETRY_MS = 1_000;
+const WARN_INTERVAL_MS = 60_000;
+
 /** Options of `BarnabasClient.table`. */
 export interface TableOptions {
   /**
@@ -53,6 +56,7 @@ export class Table {
   readonly #listeners = new Set<(change: TableChange) => void>();
   readonly #stopListening: () => void;
   readonly #onClosed: () => void;
+  #warnedAtMs = -Infinity;
 
   /** Use BarnabasClient.table, which creates and opens the table. */
   constructor(
@@ -72,7 +76,7 @@ export class Table {
       topic: name,
       apply: (record) => this.#apply(record),
       reset: (partition) => this.#reset(partition),
-      onError: (error) => this.#logFailure(error),
+      onError: (error) => this.#onReadFailed(error),
       timeout: { ms: this.#timeoutMs, error: () => this.#timeoutError() },
       isQuiet: true,
     });
@@ -271,6 +275,18 @@ export class Table {
   #timeoutError(): BarnabasError {
     const reason = `Table ${this.name} did not catch up within ${this.#timeoutMs} ms. Check for a partition without a leader, or an open transaction.`;
     return new BarnabasError('REQUEST_TIMED_OUT', reason, { timeoutMs: this.#timeoutMs });
+  }
+
+  /** An offline log usually returns or gets another leader, so it does not end the table. */
+  #onReadFailed(error: Error): number | undefined {
+    if (!(error instanceof BarnabasError) || error.errorName !== 'KAFKA_STORAGE_ERROR') return this.#logFailure(error);
+    const { clock, logger } = this.#router.environment;
+    if (clock.monotonic() - this.#warnedAtMs >= WARN_INTERVAL_MS) {
+      this.#warnedAtMs = clock.monotonic();
+      const action = 'check "barnabas cluster health"; the table resumes when the partition is available';
+      logger.warn(`Table ${this.name} cannot read a partition, so its rows may be outdated`, { error, action });
+    }
+    return RETRY_MS;
   }
 
   /** An application that only listens for changes makes no call that could throw the error. */
