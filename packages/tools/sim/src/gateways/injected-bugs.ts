@@ -1,22 +1,11 @@
 /** Injected bugs in gateways, key indexes, tables and queues. Random runs find each of them. */
-import type { ShareShard } from '@barnabas/broker/parts';
 import { partitionForKey } from '@barnabas/client';
-import type { Table } from '@barnabas/client';
 import { GROWTH_PREFIX } from '@barnabas/metadata';
 import type { internal, v1 } from '@barnabas/protocol';
-import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import { withStateWrites } from '../disk/state-edits.js';
 import { withOverrides } from '../kernel/overrides.js';
 import { STOCK } from './plan.js';
-import type { GatewaysWorld } from './world.js';
-
-export interface GatewayBug extends ClusterBug {
-  /** Added to the configuration of every topic. */
-  readonly topicConfig?: Readonly<Record<string, string>>;
-  table?(table: Table, world: GatewaysWorld): Table;
-  /** Called once for each share coordinator shard, after it is loaded. */
-  shard?(shard: ShareShard): void;
-}
+import type { GatewayBug, GatewaysWorld } from './world.js';
 
 export const NO_GATEWAY_BUG: GatewayBug = { name: 'none', description: 'no bug is injected', caughtBy: [] };
 

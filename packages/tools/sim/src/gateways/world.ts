@@ -1,15 +1,24 @@
 /** A cluster with gateways, and its externally observed state. */
 import type { ShareShard } from '@barnabas/broker/parts';
+import type { Table } from '@barnabas/client';
 import type { PortProbe } from '@barnabas/common';
 import type { Disk } from '@barnabas/store';
 import { Cluster } from '../cluster/cluster.js';
 import type { ClusterObserver } from '../cluster/cluster.js';
+import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import type { RoleNode } from '../cluster/nodes/role-node.js';
 import { withOverrides } from '../kernel/overrides.js';
 import { CommittedRecords } from './committed-records.js';
 import { GatewayNode } from './gateway-node.js';
-import type { GatewayBug } from './injected-bugs.js';
 import { GATEWAYS, planClusterOfGateways } from './plan.js';
+
+export interface GatewayBug extends ClusterBug {
+  /** Added to the configuration of every topic. */
+  readonly topicConfig?: Readonly<Record<string, string>>;
+  table?(table: Table, world: GatewaysWorld): Table;
+  /** Called once for each share coordinator shard, after it is loaded. */
+  shard?(shard: ShareShard): void;
+}
 
 export class GatewaysWorld extends Cluster {
   readonly gateways: readonly GatewayNode[];

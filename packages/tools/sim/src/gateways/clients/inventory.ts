@@ -6,9 +6,8 @@
 import type { Table } from '@barnabas/client';
 import { Violation } from '../../kernel/violation.js';
 import type { Results, Workload } from '../../life/checks.js';
-import type { GatewayBug } from '../injected-bugs.js';
 import { STOCK } from '../plan.js';
-import type { GatewaysWorld } from '../world.js';
+import type { GatewayBug, GatewaysWorld } from '../world.js';
 import { ThinClient } from './thin-client.js';
 
 const KEYS = Array.from({ length: 6 }, (_, index) => `item-${index}`);
