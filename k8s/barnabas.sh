@@ -13,6 +13,16 @@ if [ "$command" != start ] && [ -z "${BARNABAS_PROFILE:-}${BARNABAS_BOOTSTRAP:-}
   . "$client"
 fi
 
+# The copies are on this container's volume. Options on the command line come later, and override these.
+case "${1:-} ${2:-}" in
+  'copies list' | 'copies dump' | 'copies remove')
+    action=$2 config=${CONFIG_FILE:-/etc/barnabas/barnabas.yaml}
+    shift 2
+    [ ! -r "$config" ] || set -- --config "$config" "$@"
+    set -- copies "$action" --data-dir /var/lib/barnabas "$@"
+    ;;
+esac
+
 # Half of a container's memory is for the heap: by itself Node takes 2 to 4 GB at most. Several brokers of a pod share it
 # themselves.
 cgroup=${CGROUP_DIR:-/sys/fs/cgroup}

@@ -27,13 +27,16 @@ const listed = async () =>
 test('every kind of copy is listed, printed, reported and removed', async () => {
   node = await startTestNode({ dataDir });
   const client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
-  await client.admin().createTopics([{ name: 'orders', partitions: 1 }]);
+  // The log of the second topic has a name like a copy of the checkpoints.
+  for (const name of ['orders', 'checkpoints.damaged']) await client.admin().createTopics([{ name, partitions: 1 }]);
+  await client.producer().send({ topic: 'checkpoints.damaged', value: 'live' });
   await client.producer().send({ topic: 'orders', value: 'private-record' });
   await client.close();
   await node.stop(5_000);
   expect((await copies('list')).out).toBe('There are no copies.\n');
 
   const at = (...names: string[]) => path.join(dataDir, ...names);
+  expect((await copies('list', '--set', `log.dirs=${at('elsewhere')}`)).err).toContain('its logs are not in');
   const log = at('broker', fs.readdirSync(at('broker')).find((name) => name.startsWith('orders-0.')) ?? '');
   const [records = ''] = fs
     .readdirSync(log)

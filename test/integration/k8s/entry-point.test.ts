@@ -91,3 +91,8 @@ test('users in JSON can have any password', () => {
   expectPassword(`${JSON.stringify({ admin: password, other: 'x' })}\n`, password);
   expect(['{"admin": 1}', '{"admin": "x'].map(parseUserList)).toEqual([undefined, undefined]);
 });
+
+test('"barnabas copies" finds the volume and the configuration of its pod', () => {
+  expect(run(['copies', 'remove', 'a'])).toMatch(/^bin.js copies remove --data-dir \/var\/lib\/barnabas a\|/);
+  expect(run(['copies', 'list'], { CONFIG_FILE: SCRIPT })).toContain(`/var/lib/barnabas --config ${SCRIPT}|`);
+});

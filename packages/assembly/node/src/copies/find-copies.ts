@@ -19,6 +19,8 @@ export type FoundCopy = Omit<StoredCopy, 'bytes'>;
 export const REMOVING = '.removing';
 
 const JOURNAL_COPIES = 'journal.damaged';
+/** Matches the whole name, because the name of a live log can start in the same way. */
+const CHECKPOINTS_COPY = new RegExp(`^${CHECKPOINTS}\\.damaged-\\d+$`);
 const LOG_REASONS = {
   'set-aside': 'records that were truncated from the log',
   damaged: 'a damaged log that was replaced from its leader',
@@ -66,8 +68,7 @@ export async function findFragments({ holds, directory }: CopyPlace): Promise<re
 }
 
 function logCopy(location: string, name: string): readonly FoundCopy[] {
-  if (name.startsWith(`${CHECKPOINTS}.damaged-`))
-    return [copyAt(location, 'checkpoints', 'damaged checkpoints that were rebuilt')];
+  if (CHECKPOINTS_COPY.test(name)) return [copyAt(location, 'checkpoints', 'damaged checkpoints that were rebuilt')];
   const copy = logCopyOf(name);
   if (copy === undefined) return [];
   const { kind, topic, partition, expiresAtMs } = copy;

@@ -21,7 +21,7 @@ export function configuredKeysFile(layers: readonly ConfigLayer[]): string | und
   return settingsOf(layers)('encryption.keys.location')[0];
 }
 
-/** Lists the copies of all roles and brokers of a node. Throws if none of its directories exists. */
+/** Lists the copies of all roles and brokers of a node. Throws if its directories are elsewhere. */
 export async function listStoredCopies(
   dataDir: string,
   layers: readonly ConfigLayer[],
@@ -34,6 +34,11 @@ export async function listStoredCopies(
   if (![metadataLog, ...logs].some((directory) => existsSync(directory))) {
     throw new CliError(
       `Neither ${metadataLog} nor ${logs.join(', ')} exists. Run this command on the node's machine, with its --data-dir or --config.`,
+    );
+  }
+  if (existsSync(metadataCopiesIn(dataDir)) && !logs.some((directory) => existsSync(directory))) {
+    throw new CliError(
+      `A broker has used ${dataDir}, but its logs are not in ${logs.join(', ')}. Specify the node's --config, or --set log.dirs.`,
     );
   }
   const places: CopyPlace[] = [
