@@ -1,3 +1,5 @@
+import { BatchBuilder } from '@barnabas/protocol';
+import { KeyMap } from '../compaction/key-map.js';
 import { dumpLog } from '../recovery/dump-log.js';
 import { batchOf, ORDERS, TOPIC_ID, valuesOf, World } from '../test-support.js';
 import type { DeleteLogOptions, PartitionLog } from '../types.js';
@@ -44,6 +46,27 @@ test.each([
   await new Promise(setImmediate);
   expect(await copies()).toEqual(expected);
   expect((await world.manager()).stats().setAsideLogs).toBe(expected.length);
+});
+
+test('a damaged log that is compacted further than its new replica is released', async () => {
+  const config = { cleanupPolicy: ['compact'], minCleanableDirtyRatio: 0 } as const;
+  const filled = async (): Promise<PartitionLog> => {
+    const log = await world.open(config);
+    const builder = new BatchBuilder({ maxBytes: 1000 });
+    for (const value of 'ab')
+      builder.tryAppend({ key: Buffer.from('k'), value: Buffer.from(value), headers: [], timestamp: world.time.now() });
+    const batch = builder.build({ producerId: -1, producerEpoch: -1, baseSequence: -1, isTransactional: false });
+    log.appendAsLeader(batch, { leaderEpoch: 0, now: world.time.now() });
+    return world.reopen(config);
+  };
+  const input = { now: world.time.now(), highWatermark: 2, keys: new KeyMap(1 << 16), mayRemoveMarkers: true };
+  await (await filled()).compact({ ...input, pace: () => Promise.resolve() });
+  await replace();
+  expect(await copies()).toEqual(['damaged: b']);
+  const refetched = await filled();
+  (await world.manager()).releaseDamagedCopies(refetched);
+  await new Promise(setImmediate);
+  expect(await copies()).toEqual([]);
 });
 
 test('a damaged log that is older than an unclean election is kept whole', async () => {

@@ -33,15 +33,17 @@ export async function compareWithReplica(
     if (entry.kind === 'corrupt' && entry.isBatch && (rest !== 'nothing' || entry.offset >= logEndOffset))
       rest = 'damaged';
     if (entry.kind !== 'batch') continue;
-    const { baseOffset, lastOffset, crc, partitionLeaderEpoch } = entry.header;
+    const { baseOffset, lastOffset, crc, partitionLeaderEpoch, recordCount } = entry.header;
     latestEpoch = Math.max(latestEpoch, partitionLeaderEpoch);
     if (rest !== 'nothing') continue;
     while (!held.done && held.value.baseOffset < baseOffset) held = await replica.next();
     const isSame = !held.done && held.value.baseOffset === baseOffset && held.value.crc === crc;
     const epochEnd = log.endOffsetForEpoch(partitionLeaderEpoch);
     const isSameHistory = epochEnd?.leaderEpoch === partitionLeaderEpoch && lastOffset < epochEnd.endOffset;
-    const wasRemoved = lastOffset < log.logStartOffset || (lastOffset < cleanedTo && isSameHistory);
-    if (isSame || wasRemoved) heldToOffset = lastOffset + 1;
+    // Replicas compact independently, so either side may have rewritten the batch.
+    const wasRewritten =
+      lastOffset < cleanedTo || (recordCount <= lastOffset - baseOffset && lastOffset < logEndOffset);
+    if (isSame || lastOffset < log.logStartOffset || (wasRewritten && isSameHistory)) heldToOffset = lastOffset + 1;
     else rest = 'intact';
   }
   return latestEpoch < (log.losses.at(-1)?.leaderEpoch ?? -1) ? undefined : { heldToOffset, rest };
