@@ -217,9 +217,9 @@ export class ReplicaNode {
 
   /** Logs are otherwise opened on first use, and an idle replica would hide its loss from health and the controller. */
   async #openSuspectLogs(): Promise<void> {
-    // A log or a disk that fails reports that itself.
-    const suspects = await this.logs.suspectLogs().catch(() => new Set<string>());
+    const suspects = await this.logs.suspectLogs();
     if (suspects.size === 0) return;
+    // A log that fails reports that itself.
     for (const partition of [...this.driver.partitions()])
       if (suspects.has(partitionDataId(partition))) await this.driver.openLog(partition).catch(() => undefined);
   }

@@ -225,8 +225,13 @@ class LogDisks implements LogManager {
   }
 
   async suspectLogs(): Promise<ReadonlySet<string>> {
-    const doubted = await Promise.all(this.disks.map(({ checkpoints }) => checkpoints.readDoubtedLogIds()));
-    return new Set([...this.managersOfLost.keys(), ...doubted.flatMap((ids) => [...ids])]);
+    // A disk that fails or hangs reports that itself, and must not hide the losses of the others.
+    const doubted = await Promise.all(
+      this.disks.map((disk) =>
+        this.#unlessHung(disk, () => disk.checkpoints.readDoubtedLogIds()).catch(() => undefined),
+      ),
+    );
+    return new Set([...this.managersOfLost.keys(), ...doubted.flatMap((ids = []) => [...ids])]);
   }
 
   keptCopies(): readonly LogCopy[] {
