@@ -245,6 +245,29 @@ test('a generation has no record that compaction or a deletion has removed, what
   ]);
 }, 240_000);
 
+test('a generation has no tombstone that an idle log has removed', async () => {
+  const node = await nodes.start({
+    name: 'old',
+    config: { ...CONFIG, 'log.cleaner.backoff.ms': 50, 'log.retention.check.interval.ms': 50 },
+  });
+  const [address, directory, client] = [node.bootstrap ?? '', nodes.directory('backup'), nodes.client(node)];
+  const configs = { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '100' };
+  await client.admin().createTopics([{ name: 'users', partitions: 1, configs }]);
+  const producer = client.producer();
+  await producer.send({ topic: 'users', key: 'private-ann', value: null });
+  await producer.send({ topic: 'users', key: 'bob', value: '1' });
+  await until(
+    async () => (await client.admin().describeReplicas({ topics: [{ topic: 'users' }] }))[0]?.compactedOffset === 2,
+  );
+  await run(address, 'backup', 'create', directory);
+  await run(address, 'configs', 'alter', '--topic', 'users', '--set', 'delete.retention.ms=1');
+  await until(async () => (await readAll(client, 'users', 1)).length === 1);
+  await run(address, 'backup', 'create', directory);
+  const manifest = readFileSync(path.join(directory, 'backup.json'), 'utf8');
+  const used = segmentFiles(directory).filter((file) => manifest.includes(path.basename(file)));
+  expect(used.map((file) => readFileSync(file).includes('private-ann'))).toEqual([false]);
+}, 240_000);
+
 test('an unavailable partition fails the backup, keeps its copy, and does not stop the others', async () => {
   let node = await nodes.start({ name: 'old', config: CONFIG });
   const directory = nodes.directory('backup');

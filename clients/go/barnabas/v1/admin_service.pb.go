@@ -3322,7 +3322,7 @@ type DescribeReplicasResult struct {
 	// or if `error` is set.
 	WriteError *Error `protobuf:"bytes,12,opt,name=write_error,json=writeError,proto3,oneof" json:"write_error,omitempty"`
 	// Compaction has removed the superseded records below this offset in the leader's log. 0 if it has never run, and
-	// absent if unknown.
+	// absent if unknown, as while a pass is unfinished.
 	CompactedOffset *int64 `protobuf:"varint,13,opt,name=compacted_offset,json=compactedOffset,proto3,oneof" json:"compacted_offset,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -309,6 +309,10 @@ export class StoredPartitionLog implements PartitionLog {
     return Math.max(this.#parts.compaction.cleanedTo, this.tombstonesExpiredTo);
   }
 
+  get isPartlyCompacted(): boolean {
+    return this.#parts.compaction.isUnfinished;
+  }
+
   get tombstonesExpiredTo(): number {
     return this.#parts.compaction.tombstonesExpiredTo;
   }

@@ -252,6 +252,8 @@ export interface PartitionLog extends TopicPartition {
   closeSegmentIfDue(input: RetentionInput): Promise<void>;
   /** Below this offset the log has no record that a later record below it supersedes. */
   readonly compactedTo: number;
+  /** Compaction is unfinished, and may have removed records in favor of ones above `compactedTo`. */
+  readonly isPartlyCompacted: boolean;
   /** Expired tombstones below this offset may be missing. So are the records that they deleted. */
   readonly tombstonesExpiredTo: number;
   /** The unclean elections that this log's contents reflect, oldest first. */
@@ -457,7 +459,7 @@ export interface LogManager {
   copyAside(partition: TopicPartition, fromOffset?: number, keepMs?: number): Promise<string>;
   /** Starts to remove a deleted topic's stray logs and copies. */
   removeCopiesOf(topicId: string): void;
-  /** The logs whose directory is missing, or whose disk or journal has lost writes, as TOPIC_ID/PARTITION. */
+  /** The logs whose directory is missing, or whose disk or journal has lost writes, as TOPIC_ID/PARTITION. Never rejects. */
   suspectLogs(): Promise<ReadonlySet<string>>;
   /** The stray logs and copies that are kept indefinitely. */
   keptCopies(): readonly LogCopy[];

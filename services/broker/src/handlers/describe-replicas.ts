@@ -42,7 +42,8 @@ export function localReplicas({ brokerId, driver, clock, timers, mirror }: Descr
     return {
       ...described(replica, clock.monotonic()),
       ...(progress && { mirror: progress }),
-      ...(log !== undefined && { sizeBytes: log.sizeInBytes, compactedOffset: log.compactedTo }),
+      ...(log !== undefined && { sizeBytes: log.sizeInBytes }),
+      ...(log?.isPartlyCompacted === false && { compactedOffset: log.compactedTo }),
       ...(writeError !== undefined && { writeError: errorToProto(writeError) }),
     };
   };

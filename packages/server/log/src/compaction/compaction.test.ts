@@ -616,3 +616,16 @@ describe('transaction markers', () => {
     expect(await markersAfter(fixture, RETENTION_MS)).toEqual([5, 9]);
   });
 });
+
+test('a log reports a running pass, whose removals are ahead of compactedTo', async () => {
+  const compacted = await new CompactedLog().open();
+  for (const value of 'ab') compacted.put([['k', value]]);
+  await compacted.roll();
+  const { log, keys, world } = compacted;
+  const seen = new Set<string>();
+  const pace = async () => void seen.add(`${log.compactedTo} ${log.isPartlyCompacted}`);
+  await log.compact({ now: world.time.now(), highWatermark: 2, keys, mayRemoveMarkers: true, pace });
+  await pace();
+  expect([...seen]).toEqual(['0 true', '2 false']);
+  await world.stop();
+});

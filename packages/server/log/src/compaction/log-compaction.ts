@@ -119,6 +119,11 @@ export class LogCompaction {
     return this.checkpoint.cleanedTo;
   }
 
+  /** `cleanedTo` lags behind a running pass, and behind one that had to keep delayed records. */
+  get isUnfinished(): boolean {
+    return this.#isRunning || this.#hold !== undefined;
+  }
+
   get tombstonesExpiredTo(): number {
     return this.checkpoint.tombstonesExpiredTo;
   }

@@ -140,13 +140,8 @@ export function withinCopies(
     ...start,
     startOffset: Math.min(start.startOffset, limitOf(start)),
   });
-  const limitedState = (text: string): string => {
-    const state = v1.ShareGroupState.decode(Buffer.from(text, 'base64'));
-    const partitions = state.partitions.map((one) =>
-      limitOf(one) === Infinity ? one : { ...limited(one), pages: [] },
-    );
-    return Buffer.from(v1.ShareGroupState.encode({ ...state, partitions }).finish()).toString('base64');
-  };
+  const limitedState = (text: string): string =>
+    withPartitions(text, (all) => all.map((one) => (limitOf(one) === Infinity ? one : { ...limited(one), pages: [] })));
   return {
     groups: groups.map(({ groupId, offsets }) => ({
       groupId,
@@ -158,6 +153,30 @@ export function withinCopies(
       ...(state !== undefined && { state: limitedState(state) }),
     })),
   };
+}
+
+/** Omits the positions in other topics. Those in a topic that has been recreated would skip its new records. */
+export function withinTopics(
+  { groups, shareGroups }: Pick<ClusterState, 'groups' | 'shareGroups'>,
+  topics: ReadonlySet<string>,
+): Pick<ClusterState, 'groups' | 'shareGroups'> {
+  const isKept = ({ topic }: { readonly topic: string }): boolean => topics.has(topic);
+  return {
+    groups: groups.map(({ groupId, offsets }) => ({ groupId, offsets: offsets.filter(isKept) })),
+    shareGroups: shareGroups.map(({ starts, state, ...group }) => ({
+      ...group,
+      starts: starts.filter(isKept),
+      ...(state !== undefined && { state: withPartitions(state, (all) => all.filter(isKept)) }),
+    })),
+  };
+}
+
+type QueuePartitions = v1.ShareGroupState['partitions'];
+
+function withPartitions(text: string, change: (partitions: QueuePartitions) => QueuePartitions): string {
+  const state = v1.ShareGroupState.decode(Buffer.from(text, 'base64'));
+  const changed = { ...state, partitions: change(state.partitions) };
+  return Buffer.from(v1.ShareGroupState.encode(changed).finish()).toString('base64');
 }
 
 const RECORDS_PER_PAGE = 256;

@@ -40,7 +40,7 @@ export interface PartitionCopy {
   readonly previous: PartitionBackup | undefined;
   /** The topic is compacted, or was when some of its records were written. */
   readonly isCompacted: boolean;
-  /** How far compaction has come in the leader's log. Undefined if its release does not report that. */
+  /** How far compaction has come in the leader's log. Undefined while it runs, or in an earlier release. */
   readonly compactedOffset: number | undefined;
   /** Asks the leader again. */
   readonly currentOffsets: () => Promise<{
@@ -53,19 +53,31 @@ export interface PartitionCopy {
 
 export async function copyPartition(copy: PartitionCopy): Promise<PartitionBackup> {
   const { compactedOffset } = copy;
-  const backup = (await copyIncrementally(copy)) ?? (await copyWhole(copy));
-  return compactedOffset === undefined || compactedOffset === 0 ? backup : { ...backup, compactedOffset };
+  const tombstonesExpiredTo = (compactedOffset ?? 0) === 0 ? 0 : await expiredTombstonesOf(copy);
+  const backup = (await copyIncrementally(copy, tombstonesExpiredTo)) ?? (await copyWhole(copy));
+  return (compactedOffset ?? 0) === 0 ? backup : { ...backup, compactedOffset, tombstonesExpiredTo };
+}
+
+async function expiredTombstonesOf(copy: PartitionCopy): Promise<number> {
+  for await (const { firstOf } of readBatches(copy, Math.max(copy.startOffset, copy.endOffset - 1), -1))
+    return firstOf?.compacted?.tombstonesExpiredTo ?? 0;
+  return 0;
 }
 
 /** Returns undefined if the previous generation's segments cannot be continued. */
-async function copyIncrementally(copy: PartitionCopy): Promise<PartitionBackup | undefined> {
+async function copyIncrementally(
+  copy: PartitionCopy,
+  tombstonesExpiredTo: number,
+): Promise<PartitionBackup | undefined> {
   const { previous, startOffset, endOffset, compactedOffset } = copy;
   if (previous !== undefined && Math.max(startOffset, previous.startOffset) < previous.endOffset) {
     try {
       const fate = endOffset < previous.endOffset ? 'lost' : await fateOfLastBatch(copy, previous);
       if (fate === 'lost') copy.onLoss();
       const hasRemoved =
-        copy.isCompacted && (compactedOffset === undefined || compactedOffset !== (previous.compactedOffset ?? 0));
+        copy.isCompacted &&
+        (compactedOffset !== (previous.compactedOffset ?? 0) ||
+          tombstonesExpiredTo !== (previous.tombstonesExpiredTo ?? 0));
       if (fate === 'kept' && previous.startOffset <= startOffset && !hasRemoved) {
         const extended = await extend(copy, await withoutDeletedRecords(copy, previous));
         // A gap may have been a tombstone for a record in the earlier segments.
@@ -104,7 +116,7 @@ async function copyWhole(copy: PartitionCopy): Promise<PartitionBackup> {
     if (copied === undefined) continue;
     if (!copied.hasGaps || !copy.isCompacted) return copied.backup;
     // A key whose record was removed in favor of one after the copy's end would be missing.
-    const { compactedOffset = 0, highWatermark } = await copy.currentOffsets();
+    const { highWatermark, compactedOffset = highWatermark } = await copy.currentOffsets();
     if (compactedOffset <= copied.backup.endOffset) return copied.backup;
     endOffset = highWatermark;
   }

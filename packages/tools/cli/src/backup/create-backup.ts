@@ -13,7 +13,15 @@ import { isRestoreLink } from '@barnabas/protocol';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
 import type { BackupDirectory } from './backup-directory.js';
-import { limitsOf, positionsOf, rulesOf, settingsOf, shareGroupsOf, withinCopies } from './cluster-state.js';
+import {
+  limitsOf,
+  positionsOf,
+  rulesOf,
+  settingsOf,
+  shareGroupsOf,
+  withinCopies,
+  withinTopics,
+} from './cluster-state.js';
 import { copyTopics, unavailability } from './copy-topics.js';
 import { expireGenerations } from './expiry.js';
 import { DEFAULT_KEEP_MS, segmentsOf } from './generation.js';
@@ -62,13 +70,16 @@ export async function createBackup(
   const missed: string[] = [];
   const onUnavailable = (what: string, { message }: Error): void => void missed.push(`${what} (${message})`);
   const orPrevious =
-    <T>(what: string, earlier: T[] = []) =>
+    <T>(what: string, fallback: T[] = []) =>
     (error: unknown): T[] => {
       onUnavailable(what, unavailability(error));
-      return earlier;
+      return fallback;
     };
-  const groups = await positionsOf(admin, names).catch(orPrevious('the offsets of groups', previous?.groups));
-  const shareGroups = await shareGroupsOf(admin, names).catch(orPrevious('the state of queues', previous?.shareGroups));
+  const ids = new Set(listed.map(({ topicId }) => topicId));
+  const continued = new Set(previous?.topics.filter(({ topicId }) => ids.has(topicId)).map(({ name }) => name));
+  const earlier = previous && withinTopics(previous, continued);
+  const groups = await positionsOf(admin, names).catch(orPrevious('the offsets of groups', earlier?.groups));
+  const shareGroups = await shareGroupsOf(admin, names).catch(orPrevious('the state of queues', earlier?.shareGroups));
   const takenAt = new Date().toISOString();
   const topicsWithLoss = new Set<string>();
   const onLoss = (topic: string, partition: number): void => {

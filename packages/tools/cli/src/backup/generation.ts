@@ -27,6 +27,8 @@ const partition = z.object({
   lastBatch: z.object({ crc: z.number(), leaderEpoch: z.number(), recordCount: z.number() }).optional(),
   /** The leader's `compactedOffset` when the copy began. Once that changes, the segments have removed records. */
   compactedOffset: z.number().optional(),
+  /** The same for expired tombstones, which an idle log removes without compacting any further. */
+  tombstonesExpiredTo: z.number().optional(),
   /** The partition was unavailable, so this is the previous generation's copy, or empty. */
   wasUnavailable: z.boolean().optional(),
   /** The transactions of a compacted topic that are open at `endOffset`. */

@@ -666,7 +666,7 @@ export interface DescribeReplicasResult {
     | undefined;
   /**
    * Compaction has removed the superseded records below this offset in the leader's log. 0 if it has never run, and
-   * absent if unknown.
+   * absent if unknown, as while a pass is unfinished.
    */
   compactedOffset?: number | undefined;
 }
