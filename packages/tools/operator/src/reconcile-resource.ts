@@ -67,6 +67,17 @@ export async function reconcileResource(
   try {
     if (deletionTimestamp !== undefined) {
       if (!isHeld) return UNCHANGED;
+      // An unknown field may be a misspelled `deletionPolicy: Retain`.
+      const unknown = problems.find(({ path: at, text }) => at.length === 2 && text.startsWith('unknown field'));
+      if (
+        unknown !== undefined &&
+        policy === 'Delete' &&
+        declaration.spec['deletionPolicy'] === undefined &&
+        made !== undefined
+      )
+        return await writeStatus(
+          notReady('Invalid', `set deletionPolicy to complete the deletion, or correct the spec: ${unknown.text}`),
+        );
       // Delete the object that was created, regardless of later changes to the spec.
       const isKnown = made !== undefined || problems.length === 0;
       const shouldDelete = policy === 'Delete' && duplicates.length === 0 && isKnown;

@@ -135,6 +135,9 @@ function appliesTo(rule: v1.AccessRule, resource: Resource | undefined): boolean
 /** An ACL that covers many topics is not removed by naming one of them. */
 const isNamedBy = (rule: v1.AccessRule, flags: RemoveFlags): boolean =>
   belongsTo(rule, flags.principal) &&
+  (!flags.deny || !rule.allow) &&
+  (!flags.prefixed || rule.patternType === 'PREFIXED') &&
+  (flags.host?.includes(rule.host) ?? true) &&
   resourceNames(flags).some(
     (resource) =>
       resource === undefined ||

@@ -52,6 +52,8 @@ test('the acls command lists the ACLs that match a topic or a principal, and rem
   expect(await done('acls', 'remove', '--principal', 'User:ann', '--topic', 'orders', '--all')).toBe(
     '1 ACL was removed\n',
   );
+  for (const filter of [['--deny'], ['--host', '192.0.2.9']])
+    expect(await done('acls', 'remove', '--principal', 'User:ann', '--all', ...filter)).toBe('0 ACLs were removed\n');
   expect(await done('acls', 'remove', '--principal', 'User:ann', '--all')).toBe('2 ACLs were removed\n');
   expect(await names()).toEqual(['TOPIC *', 'TOPIC *']);
   await done('acls', 'remove', '--principal', 'User:bob', '--all');

@@ -1,5 +1,5 @@
 /** `barnabas apply` against a real node whose clients authenticate with passwords. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -159,6 +159,14 @@ test('apply --prune deletes only objects that apply created, and needs extra con
   }
   documents('prune', { 'topics.yaml': kept ?? '' });
   expect((await owned()).out).toMatch(/nothing changed: 1 unchanged/);
+  const empty = await barnabas(['apply', '-f', all, '-f', '-', '--owner', 'test', '--prune'], { stdin: [] });
+  expect(empty).toMatchObject({ code: 1, err: expect.stringContaining('standard input has no documents') });
+  writeFileSync(path.join(all, 'gone.ymal'), gone ?? '');
+  expect(await owned('--prune')).toMatchObject({ code: 1, err: expect.stringContaining('gone.ymal has Barnabas') });
+  rmSync(path.join(all, 'gone.ymal'));
+  symlinkSync(documents('linked', { 'gone.yaml': gone ?? '' }), path.join(all, 'link'));
+  expect((await owned()).out).toMatch(/nothing changed: 2 unchanged/);
+  unlinkSync(path.join(all, 'link'));
   expect((await barnabas(['diff', '-f', all, '--owner', 'test', '--prune'])).out).toBe('- User ann\n');
   const pruned = await owned('--prune');
   expect(pruned.out).toMatch(/^User ann deleted\n/m);

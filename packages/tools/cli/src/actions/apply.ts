@@ -35,9 +35,15 @@ export const diff: Action<Flags> = async (context, _args, flags) => {
 };
 
 async function run(context: CommandContext, flags: Flags, dryRun: boolean) {
-  const documents = readDocuments(await readFiles(context, flags.filename));
+  const { texts, omissions } = await readFiles(context, flags.filename);
+  const documents = readDocuments(texts);
   const { declared, problems } = documents;
   if (declared.length + problems.length === 0) throw noDeclarationsError(flags.filename, documents);
+  if (flags.prune === true && omissions.length > 0) {
+    throw new CliError(
+      `Cannot prune, because declarations may be missing: ${omissions.join('; ')}. Correct the input, or omit --prune.`,
+    );
+  }
   const report = (text: string) => (context.json ? undefined : context.note(text));
   for (const { where, object, text } of problems) {
     report(`${where}: ${object === undefined ? '' : `${object}: `}${text}`);

@@ -95,6 +95,17 @@ test('the operator rejects renaming a user, and deletes the user when its Kubern
   expect(await users()).not.toContain('Shop');
 });
 
+test('the operator keeps a user whose deletionPolicy may be misspelled', async () => {
+  kubernetes.create(`${API}/users`, { metadata: { name: 'kept' }, spec: {} });
+  await becomes('users/kept', 'AsDeclared');
+  kubernetes.patch(`${API}/users/kept`, { spec: { deletionPolcy: 'Retain' } });
+  kubernetes.delete(`${API}/users/kept`);
+  await until(() => conditionOf('users/kept')?.message.includes('to complete the deletion') === true);
+  kubernetes.patch(`${API}/users/kept`, { spec: { deletionPolicy: 'Retain' } });
+  await until(() => kubernetes.get(`${API}/users/kept`) === undefined);
+  expect(await users()).toContain('kept');
+});
+
 test('the operator reports a connector as ready while its tasks run, and keeps it in its declared state', async () => {
   const spec = { config: { 'connector.class': 'FileSourceConnector' } };
   kubernetes.create(`${API}/connectors`, { metadata: { name: 'files' }, spec });

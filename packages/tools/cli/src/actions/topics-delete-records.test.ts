@@ -55,6 +55,9 @@ test.each([
 test.each([
   ['{"partitions":[{"topic":"t","partition":0}]}', 'at partitions.0.offset'],
   ['[]', 'at the top'],
+  ['{"dryRun":true,"partitions":[{"topic":"t","partition":0,"offset":1}]}', 'dryRun'],
+  ['{"partitions":[{"topic":"t","partition":0,"offset":-1,"timestamp":5}]}', 'timestamp'],
+  ['{"partitions":[{"topic":"t","partition":0,"offset":1,"offset":-1}]}', 'has the key "offset" twice'],
   ['{"partitions":[{"topic":"t","partition":0,"offset":1},{"topic":"t","partition":0,"offset":1}]}', 'twice'],
 ])('delete-records rejects the invalid offsets file %s', async (text, message) => {
   const { code, err } = await cli.run(['topics', 'delete-records', '--from-file', '-'], { stdin: [Buffer.from(text)] });

@@ -1,6 +1,7 @@
 /** Reads the files passed to `barnabas apply`, and resolves the references in their documents. */
-import { readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import path from 'node:path';
+import { nearNames } from '@barnabas/common/config';
 import type { LocatedDeclaration, NamedText, ReadDocuments, Sources } from '@barnabas/state';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
@@ -9,17 +10,43 @@ import { readText } from '../text/read-file.js';
 const DOCUMENTS = /\.(ya?ml|json)$/i;
 const USAGE_HINT = 'Specify a file, a directory, or - for standard input.';
 
-export async function readFiles(context: CommandContext, names: readonly string[]): Promise<readonly NamedText[]> {
-  const texts: NamedText[] = [];
-  for (const name of names.flatMap((one) => (one === '-' ? [one] : filesOf(one)))) {
-    const { text, where } = await readText(context, name, { what: 'the documents in', make: USAGE_HINT });
-    texts.push({ file: where, text });
-  }
-  return texts;
+export interface InputFiles {
+  readonly texts: readonly NamedText[];
+  /** The reasons to suspect that documents are missing from the texts. */
+  readonly omissions: readonly string[];
 }
 
-/** Lists a directory recursively in name order, excluding hidden files. */
-function filesOf(name: string): readonly string[] {
+export async function readFiles(context: CommandContext, names: readonly string[]): Promise<InputFiles> {
+  const texts: NamedText[] = [];
+  const omissions: string[] = [];
+  for (const given of names) {
+    let isEmpty = true;
+    for (const name of given === '-' ? [given] : filesOf(given)) {
+      if (name !== given && !DOCUMENTS.test(name)) {
+        if (hasDeclarations(name)) omissions.push(`${name} has Barnabas documents, but is not named .yaml or .json`);
+        continue;
+      }
+      const { text, where } = await readText(context, name, { what: 'the documents in', make: USAGE_HINT });
+      texts.push({ file: where, text });
+      isEmpty &&= text.trim() === '';
+    }
+    // A command that failed leaves its pipe or its output file empty.
+    if (isEmpty) omissions.push(`${given === '-' ? 'standard input' : given} has no documents`);
+  }
+  return { texts, omissions };
+}
+
+/** Manuals, templates and the backups of editors may quote documents, so only a misspelled extension counts. */
+function hasDeclarations(file: string): boolean {
+  const extension = path.extname(file).slice(1).toLowerCase();
+  const isNear =
+    extension === '' || (/^[a-z]{3,5}$/.test(extension) && nearNames(extension, ['yaml', 'json'], 1).length > 0);
+  if (!isNear || statSync(file, { throwIfNoEntry: false })?.isFile() !== true) return false;
+  return /^apiVersion: *["']?barnabas|"apiVersion": *"barnabas/m.test(readFileSync(file, 'latin1'));
+}
+
+/** Lists a directory recursively in name order, excluding hidden files. Follows links, but lists no directory twice. */
+function filesOf(name: string, listed = new Set<string>()): readonly string[] {
   let isDirectory: boolean;
   try {
     isDirectory = statSync(name).isDirectory();
@@ -27,10 +54,13 @@ function filesOf(name: string): readonly string[] {
     throw new CliError(`Cannot read ${name} (${(error as NodeJS.ErrnoException).code ?? 'failed'}). ${USAGE_HINT}`);
   }
   if (!isDirectory) return [name];
-  return readdirSync(name, { withFileTypes: true })
-    .filter((entry) => !entry.name.startsWith('.') && (entry.isDirectory() || DOCUMENTS.test(entry.name)))
-    .sort((one, other) => (one.name < other.name ? -1 : 1))
-    .flatMap((entry) => filesOf(path.join(name, entry.name)));
+  if (listed.has(realpathSync(name))) return [];
+  listed.add(realpathSync(name));
+  return readdirSync(name)
+    .filter((entry) => !entry.startsWith('.'))
+    .sort()
+    .map((entry) => path.join(name, entry))
+    .flatMap((entry) => (existsSync(entry) ? filesOf(entry, listed) : [entry]));
 }
 
 /** Files are resolved relative to the document, and Secrets among the documents. */

@@ -46,6 +46,7 @@ describe('offsets files saved by a spreadsheet', () => {
     ['exponents that keep all digits', clean.replace('12', '1.2E+01')],
     ['a header row', `TOPIC,PARTITION,CURRENT-OFFSET\n${clean}`],
     ['a title above the header row', `Offsets of billing\n\nTopic;Partition;Offset\n${clean.replaceAll(',', ';')}`],
+    ['current and new offsets', 'topic,partition,current-offset,new-offset\nclicks,0,99,12\nclicks,1,99,3\na-b,0,99,7'],
     ['columns in another order', 'offset,topic,partition\n12,clicks,0\n3,clicks,1\n7,a-b,0'],
   ])('parses an offsets file saved by a spreadsheet with %s', (_, text) => {
     expect(parseOffsets(text, 'f')).toEqual(wanted);
@@ -92,6 +93,8 @@ test.each([
   ['clicks,0,1.23E+05', 'a spreadsheet has rounded 1.23E+05 (export the file again'],
   ['clicks,0,12.0', 'line 1 is "clicks,0,12.0"'],
   ['clicks,0,1\nclicks,0,2', 'clicks-0 appears twice'],
+  ['topic,partition,offset\nclicks,0,1,234', 'line 2 is'],
+  ['clicks,0,1\ntopic,partition,offset\nclicks,1,2', 'line 1 has an offset, but is above the header'],
 ])('rejects the invalid offsets file %j', (text, message) => {
   expect(() => parseOffsets(text, 'offsets.csv')).toThrow(message);
   expect(() => parseOffsets(text, 'offsets.csv')).toThrow('offsets.csv is not a valid offsets file');

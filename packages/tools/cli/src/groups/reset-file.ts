@@ -29,7 +29,7 @@ export function formatOffsets(
 
 /** `where` identifies the file in error messages. Throws only CliError. */
 export function parseOffsets(text: string, where: string): readonly FileOffset[] {
-  const offsets = dataOf(rowsOf(text, where)).map(({ row, columns }) => offsetOf(row, columns, where));
+  const offsets = dataOf(rowsOf(text, where), where).map(({ row, columns }) => offsetOf(row, columns, where));
   if (offsets.length === 0) throw formatError(where, 'it is empty');
   const seen = new Set<string>();
   for (const { groupId = '', topic, partition } of offsets) {
@@ -55,28 +55,39 @@ interface Columns {
   readonly topic: number;
   readonly partition: number;
   readonly offset: number;
+  readonly count: number;
 }
 
-const SINGLE_GROUP_COLUMNS: Columns = { group: -1, topic: 0, partition: 1, offset: 2 };
-const MULTI_GROUP_COLUMNS: Columns = { group: 0, topic: 1, partition: 2, offset: 3 };
+const SINGLE_GROUP_COLUMNS: Columns = { group: -1, topic: 0, partition: 1, offset: 2, count: 3 };
+const MULTI_GROUP_COLUMNS: Columns = { group: 0, topic: 1, partition: 2, offset: 3, count: 4 };
 
-/** Uses the header's columns, or Kafka's column order without a header. Rows above the header are ignored. */
-function dataOf(rows: readonly CsvRow[]): readonly { readonly row: CsvRow; readonly columns: Columns }[] {
+/** Uses the header's columns, or Kafka's column order without a header. A title above the header is ignored. */
+function dataOf(
+  rows: readonly CsvRow[],
+  where: string,
+): readonly { readonly row: CsvRow; readonly columns: Columns }[] {
   const titles = rows.findIndex((row) => titledColumns(row) !== undefined);
   const named = titles === -1 ? undefined : titledColumns(rows[titles]);
+  const skipped = rows.slice(0, Math.max(0, titles)).find(({ cells }) => cells.filter(isNumber).length >= 2);
+  if (skipped !== undefined) throw formatError(where, `line ${skipped.line} has an offset, but is above the header`);
   return rows
     .slice(titles + 1)
     .map((row) => ({ row, columns: named ?? (row.cells.length === 3 ? SINGLE_GROUP_COLUMNS : MULTI_GROUP_COLUMNS) }));
 }
 
+const isNumber = (cell: string): boolean => wholeNumberCell(cell) !== undefined;
+
 function titledColumns(row: CsvRow | undefined): Columns | undefined {
   const names = (row?.cells ?? []).map((cell) => cell.toLowerCase().replaceAll(/[\s_-]/g, ''));
-  const find = (...titles: readonly string[]) => names.findIndex((name) => titles.includes(name));
+  /** Earlier titles take precedence. */
+  const find = (...titles: readonly string[]) =>
+    titles.map((title) => names.indexOf(title)).find((at) => at !== -1) ?? -1;
   const columns = {
     group: find('group', 'groupid'),
     topic: find('topic'),
     partition: find('partition'),
     offset: find('newoffset', 'offset', 'currentoffset', 'committedoffset'),
+    count: names.length,
   };
   return Math.min(columns.topic, columns.partition, columns.offset) === -1 ? undefined : columns;
 }
@@ -85,7 +96,8 @@ function offsetOf({ cells, line }: CsvRow, columns: Columns, where: string): Fil
   const topic = withoutFormulaGuard(cells[columns.topic] ?? '');
   const partition = wholeNumberCell(cells[columns.partition] ?? '');
   const offset = wholeNumberCell(cells[columns.offset] ?? '');
-  const isTooLong = columns === MULTI_GROUP_COLUMNS && cells.length > 4;
+  // An unquoted 1,234 would otherwise be read as offset 1.
+  const isTooLong = cells.length > columns.count;
   if (topic === '' || partition === undefined || offset === undefined || isTooLong) {
     throw formatError(where, `line ${line} is ${JSON.stringify(cells.join(','))}${lostDigits(cells)}`);
   }

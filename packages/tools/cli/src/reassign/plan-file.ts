@@ -11,11 +11,11 @@ const id = z
   .int()
   .min(0)
   .max(2 ** 31 - 1);
-const planSchema = z.object({
+const planSchema = z.strictObject({
   version: z.literal(1).default(1),
   partitions: z
     .array(
-      z.object({
+      z.strictObject({
         topic: z.string().min(1),
         partition: id,
         replicas: z.array(id).min(1),
@@ -24,6 +24,9 @@ const planSchema = z.object({
       }),
     )
     .min(1),
+  // The output of `barnabas rebalance --json` is a plan too.
+  brokers: z.unknown().optional(),
+  copiedBytes: z.unknown().optional(),
 });
 
 export function formatPlan(partitions: readonly PartitionReplicas[]): string {

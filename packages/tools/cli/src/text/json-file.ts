@@ -14,8 +14,24 @@ export function parseJson<Schema extends z.ZodType>(
   } catch (error) {
     throw toError(`it is not valid JSON (${messageOf(error)})`);
   }
+  const repeated = repeatedKeyIn(text);
+  if (repeated !== undefined) throw toError(`an object has the key ${repeated} twice`);
   const parsed = schema.safeParse(json);
   if (parsed.success) return parsed.data;
   const [first] = parsed.error.issues;
   throw toError(`at ${first?.path.join('.') || 'the top level'}: ${first?.message ?? 'invalid value'}`);
+}
+
+/** JSON.parse silently keeps the last value of a repeated key. The text must be valid JSON. */
+function repeatedKeyIn(text: string): string | undefined {
+  const objects: Set<string>[] = [];
+  for (const [token, key = '', colon] of text.matchAll(/("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|[{}]/g)) {
+    if (token === '{') objects.push(new Set());
+    else if (token === '}') objects.pop();
+    else if (colon !== undefined) {
+      if (objects.at(-1)?.has(key) === true) return key;
+      objects.at(-1)?.add(key);
+    }
+  }
+  return undefined;
 }

@@ -3,11 +3,11 @@ import { z } from 'zod';
 import { CliError } from '../errors.js';
 import { parseJson } from '../text/json-file.js';
 
-const schema = z.object({
+const schema = z.strictObject({
   version: z.literal(1).default(1),
   partitions: z
     .array(
-      z.object({
+      z.strictObject({
         topic: z.string().min(1),
         partition: z
           .int()

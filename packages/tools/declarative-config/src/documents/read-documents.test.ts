@@ -36,11 +36,21 @@ test.each([
     'f:6',
     'at least one of topic',
   ],
+  [[HEAD, 'kind: Topic', 'metadata:', '  name: t', '  spec: { partitions: 3 }'], 'f:5', 'unknown field metadata.spec'],
+  [['apiVersion: v1', 'kind: List', 'items: { kind: Topic }'], 'f:1', 'items must be a list'],
   [[HEAD, 'kind: [', ''], 'f:3', 'invalid YAML'],
 ])('rejects the invalid document %j, and reports the line number', (lines, where, text) => {
   const { declared, problems } = read(...lines);
   expect(declared).toEqual([]);
   expect(problems).toMatchObject([{ where, text: expect.stringContaining(text) as string }]);
+});
+
+test('does not overlook a declaration in a misspelled list, or one with a derived name in another API group', () => {
+  const topic = `{${HEAD}, kind: Topic, metadata: {name: t}}`;
+  expect(read(`{apiVersion: v1, kind: list, items: [${topic}]}`).declared).toMatchObject([{ name: 't' }]);
+  const quota = 'kind: ClientQuota, metadata: {name: q}, spec: {user: ann, quotas: {producer_byte_rate: 1}}';
+  const { declared, lookalikes } = read(`{${HEAD}, ${quota}}`, '---', `{apiVersion: other.example/v1, ${quota}}`);
+  expect(lookalikes[0]?.names).toEqual(['q', declared[0]?.name]);
 });
 
 test('rejects an object that is declared twice', () => {

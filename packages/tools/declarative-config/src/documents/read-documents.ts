@@ -8,7 +8,7 @@ import { looksLikeProperties, nearNames, parseProperties, yamlLimitProblem } fro
 import { decodeText } from '@barnabas/common/text';
 import { LineCounter, isMap, isNode, isScalar, isSeq, parseAllDocuments } from 'yaml';
 import type { Document } from 'yaml';
-import { API_GROUP, API_VERSION, KINDS, declare, kindOf } from '../core/index.js';
+import { API_GROUP, API_VERSION, KINDS, clusterNameOf, declare, kindOf } from '../core/index.js';
 import type { Declaration, KindName, Path, Values } from '../core/index.js';
 
 export interface LocatedDeclaration extends Declaration {
@@ -37,7 +37,7 @@ export interface ReadDocuments {
 
 export interface Lookalike {
   readonly kind: KindName;
-  /** Its metadata.name, and any name in its spec. */
+  /** Its metadata.name, and the name that its object would have in the cluster. */
   readonly names: readonly unknown[];
   /** FILE:LINE. */
   readonly where: string;
@@ -53,6 +53,13 @@ export function readDocuments(texts: readonly NamedText[]): ReadDocuments {
   for (const text of texts) reader.read(text);
   return reader;
 }
+
+/** The fields of Kubernetes' ObjectMeta. */
+const METADATA_FIELDS = new Set([
+  ...['name', 'generateName', 'namespace', 'labels', 'annotations', 'finalizers', 'ownerReferences', 'managedFields'],
+  ...['uid', 'resourceVersion', 'generation', 'selfLink', 'clusterName'],
+  ...['creationTimestamp', 'deletionTimestamp', 'deletionGracePeriodSeconds'],
+]);
 
 /** Locates the parts of a document in its file. */
 interface Place {
@@ -135,16 +142,20 @@ class Reader implements ReadDocuments {
       );
       return;
     }
-    if (kind === 'List' && apiVersion === 'v1' && value['items'] === undefined) return void invalid('items is missing');
-    if (kind === 'List' && Array.isArray(value['items'])) {
+    if (kind === 'List' && apiVersion === 'v1' && !Array.isArray(value['items']) && value['items'] !== null)
+      return void invalid('items must be a list of documents');
+    if (Array.isArray(value['items']) && (kind === 'List' || !isMeantForUs(apiVersion, kind))) {
+      if (kind !== 'List' && !value['items'].some(isOurs)) return void this.others.push(kind);
       for (const [index, item] of value['items'].entries()) this.#object(file, item, [...base, 'items', index], place);
       return;
     }
     const name = isObject(metadata) ? metadata['name'] : undefined;
     if (!isMeantForUs(apiVersion, kind)) {
       const similar = KINDS.find((item) => item.name.toLowerCase() === kind.toLowerCase().replace(/^kafka/, ''));
-      const names = [name, ...(isObject(spec) ? [spec['name'], spec['topicName']] : [])];
-      if (similar !== undefined) this.lookalikes.push({ kind: similar.name, names, where: place.whereOf(base) });
+      if (similar !== undefined) {
+        const names = [name, clusterNameOf(similar.name, String(name), spec)];
+        this.lookalikes.push({ kind: similar.name, names, where: place.whereOf(base) });
+      }
       if (apiVersion === 'v1' && kind === 'Secret' && typeof name === 'string') this.secrets.set(name, secretOf(value));
       else this.others.push(`${kind} ${typeof name === 'string' ? name : ''}`.trim());
       return;
@@ -155,6 +166,13 @@ class Reader implements ReadDocuments {
     const kinds = KINDS.map((item) => item.name).join(', ');
     if (knownKind === undefined) return void invalid(`unknown kind ${kind}; valid kinds are ${kinds}`, ['kind']);
     if (typeof name !== 'string' || name === '') return void invalid('metadata.name is missing', ['metadata']);
+    // A spec that is indented too far would otherwise declare an object without settings or ACLs.
+    const misplaced = Object.keys(metadata ?? {}).find((key) => !METADATA_FIELDS.has(key));
+    if (misplaced !== undefined)
+      return void invalid(`unknown field metadata.${misplaced}; check its spelling and indentation`, [
+        'metadata',
+        misplaced,
+      ]);
     // Allow `status`: the operator writes it, and `kubectl get -o yaml` prints it.
     const [extra] = Object.keys(rest).filter((key) => key !== 'status');
     if (extra !== undefined) invalid(`unknown field ${extra}; valid fields are metadata and spec`, [extra]);
@@ -186,6 +204,8 @@ class Reader implements ReadDocuments {
     else if (problems.length === 0) this.declared.push({ ...declaration, where, file });
   }
 }
+
+const isOurs = (item: unknown): boolean => isObject(item) && item['apiVersion'] === API_VERSION;
 
 /** Includes typos, such as a missing version or a missing group. */
 function isMeantForUs(apiVersion: string, kind: string): boolean {
