@@ -28,6 +28,7 @@ export const suites = {
     'fuzz:large': ['how long the largest requests block the event loop', program('faults/fuzz/large-main')],
     recovery: ['the runbooks for lost controllers, and a careless operator', program('faults/recovery/disasters')],
     backups: ['backups and restores by a careless operator', program('faults/backups/main')],
+    canary: ['deleted, erased and encrypted records are in no unlisted file', program('faults/canary/main')],
     power: ['power cuts on real ext4 and XFS, as root', program('faults/power/main')],
     healing: ['a broker is lost and another added, without an operator', program('faults/recovery/healing')],
     quorum: ['controllers while their leader is killed', program('faults/quorum/main')],

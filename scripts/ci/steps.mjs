@@ -206,7 +206,7 @@ const whole = (names) => Object.fromEntries(names.split(' ').map((name) => [name
 const extended = {
   ...whole('chaos:transactions exactly-once restarts k8s:server k8s:operator kafka-suites gaps from-kafka schemas'),
   ...whole('typed-values streams:oracle kerberos s3 healing overload alerts fuzz:large fake-cluster'),
-  ...whole('ordinary-life'),
+  ...whole('ordinary-life canary'),
   bench: { run: 'suite bench --smoke' },
   'go-releases': { run: 'suite libraries oldest-go,newest-go' },
   // The Jest tiers without the patches of module loading, which rely on internals of Jest and Node.js.
