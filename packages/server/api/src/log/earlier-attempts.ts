@@ -5,6 +5,9 @@
  * The batches of each earlier partition count are first sent as probes, with a condition that cannot hold. A log checks
  * for a duplicate before it evaluates a condition, so a probe succeeds exactly if its batch is stored. An attempt that
  * is still in flight cannot be stored after the probe, because leaders reject an outdated `partition_count`.
+ *
+ * A client may retry only the records that failed. By another count, these could belong in a partition that has stored
+ * other records under the same id, and would reject them. They then keep their earlier partitioning too.
  * Protocol: docs/protocols/added-partitions.md.
  */
 import { errorFromProto, toBarnabasError } from '@barnabas/protocol';
@@ -17,6 +20,8 @@ export interface PartBatch {
   readonly entry: number;
   /** Indexes into that entry's records. */
   readonly indexes: number[];
+  /** The partition count by which it was built, or 0 if the entry names its partition. */
+  readonly count: number;
   readonly sent: v1.ProduceEntry;
 }
 
@@ -42,13 +47,17 @@ interface Search {
   failure?: v1.ProduceResult;
 }
 
+/** The outcome of a probe. `occupied` means that the partition has another batch of the same request. */
+type Finding = 'stored' | 'occupied' | 'absent' | 'unknown';
+
 /** `current` is the request as partitioned by the current counts. */
 export async function resumeEarlierAttempts(current: readonly PartBatch[], ports: AttemptPorts): Promise<WrittenParts> {
   const searches = new Map<number, Search>([...byEntry(current)].map(([entry, chosen]) => [entry, { chosen }]));
   for (let age = 1; age < ports.ages; age++) await probe(searches, await batchesOf(age, ports), ports);
   const all = [...searches.values()];
   const parts = all.flatMap(({ chosen, failure }) => (failure === undefined ? chosen : []));
-  const results = parts.length === 0 ? [] : await ports.send(parts.map(({ sent }) => sent));
+  const written = parts.length === 0 ? [] : await ports.send(parts.map(({ sent }) => sent));
+  const results = shareUnknownOutcomes(parts, written);
   for (const { chosen, failure } of all) {
     if (failure === undefined) continue;
     for (const part of chosen)
@@ -56,6 +65,20 @@ export async function resumeEarlierAttempts(current: readonly PartBatch[], ports
   }
   const entryOf = ({ entry }: v1.ProduceResult): number => parts[entry]?.entry ?? 0;
   return { parts, results: results.sort((one, other) => entryOf(one) - entryOf(other)) };
+}
+
+/**
+ * If a batch of an earlier count may still be in flight, its whole entry gets that error. A retry of that batch alone
+ * would find no trace of the earlier count, and write its records to other partitions as well.
+ */
+function shareUnknownOutcomes(parts: readonly PartBatch[], results: readonly v1.ProduceResult[]): v1.ProduceResult[] {
+  const errors = new Map<number | undefined, v1.Error>();
+  for (const { entry, error } of results) {
+    const part = parts[entry];
+    if (error === undefined || part === undefined || part.count === (part.sent.partitionCount ?? 0)) continue;
+    if (errorFromProto(error).action === 'retry-if-idempotent') errors.set(part.entry, error);
+  }
+  return results.map((result) => ({ ...result, error: result.error ?? errors.get(parts[result.entry]?.entry) }));
 }
 
 /** No attempt can have written records that do not fit in their batch. */
@@ -69,23 +92,52 @@ async function batchesOf(age: number, ports: AttemptPorts): Promise<readonly Par
 }
 
 /**
- * A stored batch that the chosen partitioning lacks shows that the attempt used this count or an earlier one. If all
- * stored batches are common to both, either partitioning completes the attempt.
+ * Probes the batches in which an entry's chosen partitioning and an earlier one differ. If all stored batches are common
+ * to both, either completes the attempt.
  */
 async function probe(searches: Map<number, Search>, earlier: readonly PartBatch[], ports: AttemptPorts): Promise<void> {
-  const chosen = new Set([...searches.values()].flatMap((search) => search.chosen.map(identityOf)));
-  const probes = earlier.filter((part) => !chosen.has(identityOf(part)) && !searches.get(part.entry)?.failure);
-  if (probes.length === 0) return;
-  const partitionings = byEntry(earlier);
-  for (const result of await ports.send(probes.map(probeOf))) {
-    const entry = probes[result.entry]?.entry ?? -1;
+  const comparisons = [...byEntry(earlier)].flatMap(([entry, parts]) => {
     const search = searches.get(entry);
-    if (search === undefined) continue;
-    const error = result.error && errorFromProto(result.error);
-    if (error === undefined) search.chosen = partitionings.get(entry) ?? search.chosen;
-    // INVALID_PRODUCER_EPOCH: a later request of the series has replaced this one.
-    else if (error.retriable || error.errorName === 'INVALID_PRODUCER_EPOCH') search.failure = result;
+    if (search === undefined || search.failure !== undefined) return [];
+    const onlyChosen = without(search.chosen, parts);
+    // An attempt with the earlier count cannot have written to an added partition.
+    const contested = onlyChosen.filter(({ sent }) => (sent.partition ?? 0) < (parts[0]?.count ?? 0));
+    const onlyEarlier = without(parts, search.chosen);
+    return [{ search, parts, contested, onlyEarlier, onlyChosen: contested.length > 0 ? onlyChosen : [] }];
+  });
+  const findings = new Map<PartBatch, Finding>();
+  // Two requests, so that neither is larger than the caller's.
+  await Promise.all(
+    (['onlyEarlier', 'onlyChosen'] as const).map(async (side) => {
+      const probes = comparisons.flatMap((comparison) => comparison[side]);
+      for (const result of probes.length === 0 ? [] : await ports.send(probes.map(probeOf))) {
+        const part = probes[result.entry];
+        const search = searches.get(part?.entry ?? -1);
+        if (part === undefined || search === undefined) continue;
+        findings.set(part, findingOf(result));
+        if (findings.get(part) === 'unknown') search.failure = result;
+      }
+    }),
+  );
+  const has = (parts: readonly PartBatch[], finding: Finding): boolean =>
+    parts.some((part) => findings.get(part) === finding);
+  for (const { search, parts, contested, onlyEarlier, onlyChosen } of comparisons) {
+    const avoidsRejection = has(contested, 'occupied') && !has(onlyChosen, 'stored') && !has(onlyEarlier, 'occupied');
+    if (has(onlyEarlier, 'stored') || avoidsRejection) search.chosen = parts;
   }
+}
+
+function findingOf(result: v1.ProduceResult): Finding {
+  if (result.error === undefined) return 'stored';
+  const { errorName, retriable } = errorFromProto(result.error);
+  if (errorName === 'OUT_OF_ORDER_SEQUENCE_NUMBER') return 'occupied';
+  // INVALID_PRODUCER_EPOCH: a later request of the series has replaced this one.
+  return retriable || errorName === 'INVALID_PRODUCER_EPOCH' ? 'unknown' : 'absent';
+}
+
+function without(parts: readonly PartBatch[], others: readonly PartBatch[]): PartBatch[] {
+  const identities = new Set(others.map(identityOf));
+  return parts.filter((part) => !identities.has(identityOf(part)));
 }
 
 function probeOf({ sent }: PartBatch): v1.ProduceEntry {

@@ -168,7 +168,7 @@ function* batchEntries(
           : batch;
       bytes += batch.batch.length;
       const sent = { topic, partition: part.partition, payload, currentLeaderEpoch, traceparent, partitionCount };
-      parts.push({ entry: index, indexes: part.indexes, sent });
+      parts.push({ entry: index, indexes: part.indexes, count: count ?? 0, sent });
     }
   }
   return parts;

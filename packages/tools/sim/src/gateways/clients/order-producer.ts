@@ -51,15 +51,18 @@ export class OrderProducers implements Workload {
       this.sent.set(key, [...(this.sent.get(key) ?? []), value]);
       return { key: Buffer.from(key), value: Buffer.from(value), timestampMs: scheduler.clock().now() };
     });
-    const request = v1.ProduceRequest.create({
-      requestId,
-      timeoutMs: 2000,
-      series: client.name === 'shop-b' ? { id: client.name, number } : undefined,
-      entries: [{ topic: ORDERS, payload: { $case: 'records', records: { records } } }],
+    const series = client.name === 'shop-b' ? { id: client.name, number } : undefined;
+    // The Python and Go producers retry only the records that failed.
+    const retriesAll = rng.chance(0.5);
+    let remaining = records;
+    await client.retryWithLoss(async (gateway) => {
+      const entries = [{ topic: ORDERS, payload: { $case: 'records' as const, records: { records: remaining } } }];
+      const request = v1.ProduceRequest.create({ requestId, timeoutMs: 2000, series, entries });
+      const { results } = await gateway.client(v1.LogServiceDefinition).produce(request, CALL);
+      const failed = new Set(results.flatMap(({ error, recordIndexes }) => (error === undefined ? [] : recordIndexes)));
+      if (!retriesAll && failed.size > 0) remaining = remaining.filter((_, index) => failed.has(index));
+      checkResults(results);
     });
-    await client.retryWithLoss(async (gateway) =>
-      checkResults((await gateway.client(v1.LogServiceDefinition).produce(request, CALL)).results),
-    );
     counters.count('requests produced');
   }
 }

@@ -1,0 +1,58 @@
+/** Adding partitions on a real node: request ids, and the key index rule through each interface. */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { partitionForKey } from '@barnabas/client';
+import type { BarnabasClient } from '@barnabas/client';
+import { v1 } from '@barnabas/protocol';
+import { createConnector } from '@barnabas/rpc';
+import { command } from '../support/command.js';
+import { Nodes, readAll, until } from '../support/nodes.js';
+
+const nodes = new Nodes();
+const connector = createConnector();
+let bootstrap: string;
+let client: BarnabasClient;
+
+beforeAll(async () => {
+  const node = await nodes.start({ name: 'one' });
+  bootstrap = node.bootstrap ?? '';
+  client = nodes.client(node);
+});
+afterAll(async () => {
+  connector.close();
+  await nodes.close();
+});
+
+const hasPartitions = async (name: string, count: number) =>
+  (await client.admin().describeTopics([name]))[0]?.partitions.length === count;
+
+test('a retry of only the failed records succeeds, although they now belong with those that were written', async () => {
+  const keys = Array.from({ length: 50 }, (_, index) => Buffer.from(`key-${index}`));
+  const written = keys.find((key) => partitionForKey(key, 2) === 0);
+  const failed = keys.find((key) => partitionForKey(key, 2) === 1 && partitionForKey(key, 3) === 0);
+  const log = connector.channel(bootstrap).client(v1.LogServiceDefinition);
+  const send = async (key: Buffer | undefined) => {
+    const entries = [{ topic: 'orders', payload: { $case: 'records' as const, records: { records: [{ key }] } } }];
+    return (await log.produce(v1.ProduceRequest.create({ requestId: 'one', entries }))).results;
+  };
+  await client.admin().createTopics([{ name: 'orders', partitions: 2 }]);
+  await send(written);
+  await client.admin().createPartitions([{ name: 'orders', totalCount: 3 }]);
+  await until(() => hasPartitions('orders', 3));
+  expect([...(await send(failed)), ...(await send(failed))].map(({ error }) => error)).toEqual([undefined, undefined]);
+  expect((await readAll(client, 'orders', 3)).map(({ key }) => key)).toEqual([`${written}`, `${failed}`]);
+});
+
+test('apply adds partitions to a topic with a key index only if the document allows it', async () => {
+  const file = path.join(nodes.root, 'topic.json');
+  const apply = (partitions: number, more = {}) => {
+    const spec = { partitions, config: { 'key.index.enable': true, ...more } };
+    const document = { apiVersion: 'barnabas.internal/v1', kind: 'Topic', metadata: { name: 'accounts' }, spec };
+    writeFileSync(file, JSON.stringify(document));
+    return command(['apply', '-f', file], { bootstrap });
+  };
+  expect(await apply(2)).toMatchObject({ code: 0 });
+  expect(await apply(3)).toMatchObject({ code: 1, err: expect.stringContaining('has a key index') });
+  expect(await apply(3, { 'key.index.allow.added.partitions': true })).toMatchObject({ code: 0 });
+  await until(() => hasPartitions('accounts', 3));
+});
