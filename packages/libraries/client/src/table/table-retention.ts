@@ -1,52 +1,67 @@
 /**
  * Keeps retention from deleting a table's rows unnoticed. A table that only reads warns, because the topic may belong
- * to others. One that writes also removes the retention limits of a topic that is not compacted.
+ * to others. One that has written also removes the retention limits of a topic that is not compacted.
  */
 import type { Timer } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { Environment } from '@barnabas/rpc';
-import { preventExpiry } from '../admin/state-topics.js';
+import { preventExpiry, watchStateTopics } from '../admin/state-topics.js';
+import type { StateTopicNeeds } from '../admin/state-topics.js';
 
-/** The topic may be altered while the table is open. */
-const CHECK_INTERVAL_MS = 300_000;
+type ConfigAdmin = Parameters<typeof preventExpiry>[0];
+
+/** The opening of a table and its first write wait for these calls, but must not depend on a controller. */
+const CALL_TIMEOUT_MS = 2_000;
 
 export class TableRetention {
+  readonly #admin: ConfigAdmin;
+  /** Those since the topic was last altered, so that every alteration is reported. */
   readonly #warnings = new Set<string>();
-  #firstWrite: Promise<void> | undefined;
-  #timer: Timer | undefined;
+  readonly #watches: Timer[] = [];
+  #hasWritten = false;
   #isStopped = false;
 
   constructor(
-    private readonly admin: Parameters<typeof preventExpiry>[0],
+    admin: ConfigAdmin,
     private readonly topic: string,
     private readonly environment: Pick<Environment, 'timers' | 'logger'>,
-  ) {}
-
-  /** Checks the topic now and periodically. Never rejects. */
-  async watch(): Promise<void> {
-    if (this.#firstWrite !== undefined) await this.#check({ allowsExpiryIfCompacted: true });
-    await this.#check({ onlyWarns: true });
-    if (!this.#isStopped) this.#timer = this.environment.timers.after(CHECK_INTERVAL_MS, () => void this.watch());
+  ) {
+    this.#admin = {
+      describeConfigs: (resources, options) =>
+        admin.describeConfigs(resources, { ...options, timeoutMs: CALL_TIMEOUT_MS }),
+      incrementalAlterConfigs: async (changes) => {
+        await admin.incrementalAlterConfigs(changes, { timeoutMs: CALL_TIMEOUT_MS });
+        this.#warnings.clear();
+      },
+    };
   }
 
-  /** Never rejects. */
-  onWrite(): Promise<void> {
-    return (this.#firstWrite ??= this.#check({ allowsExpiryIfCompacted: true }));
+  /** Checks the topic now and periodically. Never rejects. */
+  watch(): Promise<void> {
+    return this.#watch({ onlyWarns: true });
+  }
+
+  /** Call it after a write has succeeded. Never rejects. */
+  async onWritten(): Promise<void> {
+    if (this.#hasWritten) return;
+    this.#hasWritten = true;
+    await this.#watch({ allowsExpiryIfCompacted: true });
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#timer?.cancel();
+    for (const watch of this.#watches) watch.cancel();
   }
 
-  async #check(options: { readonly onlyWarns?: boolean; readonly allowsExpiryIfCompacted?: boolean }): Promise<void> {
+  async #watch(needs: StateTopicNeeds): Promise<void> {
+    if (this.#isStopped) return;
     const warn = (message: string, action: string): void => {
-      if (this.#isStopped || this.#warnings.has(message)) return;
+      if (this.#warnings.has(message)) return;
       this.#warnings.add(message);
       this.environment.logger.warn(message, { action: `${action}; or open the table with allowsExpiry` });
     };
-    if (this.#isStopped) return;
-    await preventExpiry(this.admin, this.topic, { ...options, warn }).catch((error: unknown) =>
+    this.#watches.push(watchStateTopics(this.#admin, this.environment.timers, [{ ...needs, name: this.topic }], warn));
+    await preventExpiry(this.#admin, this.topic, { ...needs, warn }).catch((error: unknown) =>
       warn(toBarnabasError(error).message, 'alter the topic'),
     );
   }

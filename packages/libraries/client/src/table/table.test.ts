@@ -1,6 +1,6 @@
 /** Tables on a fake cluster: their contents, when updates appear, and concurrent writes. */
 import type { BarnabasError } from '@barnabas/protocol';
-import { Harness } from '../testing/index.js';
+import { Harness, onMethod, refuseEntries } from '../testing/index.js';
 import type { Table, TableChange } from './table.js';
 
 let harness: Harness;
@@ -175,6 +175,39 @@ test('only a table that writes, and does not allow expiry, removes the retention
   await harness.run(table.set('a', '2'));
   expect(await retention()).toBe('-1');
   await limit();
-  await harness.run(new Promise<void>((resolve) => harness.environment.timers.after(310_000, resolve)));
+  await harness.run(new Promise<void>((resolve) => harness.environment.timers.after(10_000, resolve)));
   expect(await retention()).toBe('-1');
+  expect(warn.mock.calls.filter(([message]) => message.includes('set retention.ms to -1'))).toHaveLength(2);
+});
+
+describe('on a topic with a retention limit', () => {
+  const resource = { type: 'topic', name: 'expiring' } as const;
+  let table: Table;
+  beforeEach(async () => {
+    const configs = { 'cleanup.policy': 'delete', 'retention.ms': '1000' };
+    await harness.run(harness.client.admin().createTopics([{ name: 'expiring', partitions: 1, configs }]));
+    table = await harness.run(harness.client.table('expiring'));
+  });
+
+  test('a rejected write leaves the limit', async () => {
+    harness.cluster.intercept(refuseEntries(Infinity, 'TOPIC_AUTHORIZATION_FAILED'));
+    await expect(harness.run(table.set('a', '1'))).rejects.toMatchObject({ errorName: 'TOPIC_AUTHORIZATION_FAILED' });
+    await harness.pass(10_000);
+    const [described] = await harness.run(
+      harness.client.admin().describeConfigs([resource], { keys: ['retention.ms'] }),
+    );
+    expect(described?.entries[0]?.value).toBe('1000');
+  });
+
+  test.each([{ kind: 'drop' }, { kind: 'error', error: 'TOPIC_AUTHORIZATION_FAILED' }] as const)(
+    'a write succeeds promptly with a warning if the limit cannot be removed ($kind)',
+    async (action) => {
+      const { logger, clock } = harness.client.router.environment;
+      const [warn, beganMs] = [jest.spyOn(logger, 'warn'), clock.monotonic()];
+      harness.cluster.intercept(onMethod('IncrementalAlterConfigs', action));
+      await harness.run(table.set('a', '1'));
+      expect(clock.monotonic() - beganMs).toBeLessThan(5_000);
+      expect(warn).toHaveBeenCalledWith(expect.stringContaining('Altering it failed'), expect.anything());
+    },
+  );
 });

@@ -210,10 +210,8 @@ export class Table {
     const elsewhere = this.#rows.copiesOf(bytes).filter((copy) => copy.partition !== partition);
     // The record must supersede those in the key's earlier partitions, even if their writer's clock was ahead.
     const timestamp = Math.max(this.#router.environment.clock.now(), ...elsewhere.map((copy) => copy.timestamp + 1));
-    const [written] = await Promise.all([
-      this.#send({ partition, key, value, ...(elsewhere.length > 0 && { timestamp }) }, condition),
-      this.#retention?.onWrite(),
-    ]);
+    const written = await this.#send({ partition, key, value, ...(elsewhere.length > 0 && { timestamp }) }, condition);
+    await this.#retention?.onWritten();
     if (value !== null) return written;
     // Otherwise an earlier value would return once compaction has removed the tombstone.
     const earlier = elsewhere.filter((copy) => copy.value !== null);
