@@ -143,7 +143,8 @@ export class ProducerStates {
     for (const [producerId, entry] of this.#entries) {
       const earlier = before.get(producerId);
       const lastOffset = Math.max(entry.batches.at(-1)?.lastOffset ?? -1, this.#markerOffsets.get(producerId) ?? -1);
-      if (lastOffset >= endOffset || transactions.isOpen(producerId)) continue;
+      // An entry without an offset comes from a segment end, which has its age and may be later than `known`.
+      if (lastOffset < 0 || lastOffset >= endOffset || transactions.isOpen(producerId)) continue;
       if (earlier === undefined) this.#remove(entry);
       else this.#entries.set(producerId, { ...entry, lastSeenMs: Math.min(entry.lastSeenMs, earlier.lastSeenMs) });
     }

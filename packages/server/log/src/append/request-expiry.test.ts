@@ -94,3 +94,10 @@ test.each(['a crash', 'a crash that outdates the checkpoint', 'a truncation'])(
     expect(log.producers().map(({ producerId }) => producerId)).toEqual([8]);
   },
 );
+
+test('an outdated checkpoint does not expire a producer whose marker only a later segment end has', () => {
+  const fenced = { producerId: 7, producerEpoch: 3, lastSeenMs: 5_000, batches: [] };
+  const states = new ProducerStates([fenced]);
+  states.restoreAges([], 10, { isOpen: () => false });
+  expect(states.entry(7)).toEqual(fenced);
+});
