@@ -2,13 +2,14 @@
 import type { Logger, Timers } from '@barnabas/common';
 import { lastGrowthMs } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
+import { v1 } from '@barnabas/protocol';
 import { KeyHandover } from './core/index.js';
 import type { EndLookup, ShareGroup, SharePartition } from './core/index.js';
 
 export interface KeyHandoversOptions {
   readonly image: () => MetadataImage;
   /** Rejects if any partition is unavailable. */
-  readonly endsOf: (partitions: readonly SharePartition[]) => Promise<number[]>;
+  readonly endsOf: (partitions: readonly SharePartition[], isolationLevel: v1.IsolationLevel) => Promise<number[]>;
   readonly onProgress: (groupId: string) => void;
   readonly isStopped: () => boolean;
   readonly timers: Timers;
@@ -16,7 +17,7 @@ export interface KeyHandoversOptions {
 }
 
 const RETRY_MS = 500;
-/** This long after the change, an unavailable partition no longer delays the keyed records of the others. */
+/** This long after the change, an unavailable partition or an open transaction no longer delays other partitions. */
 const MAX_WAIT_MS = 24 * 3_600_000;
 
 export class KeyHandovers {
@@ -67,7 +68,9 @@ export class KeyHandovers {
       for (const [index, lookup] of lookups.entries()) lookup.endOffset = offsets[index] ?? -Infinity;
       if (!isStopped()) onProgress(groupId);
     };
-    endsOf(lookups.map(({ partition }) => partition)).then(found, (error: unknown) => {
+    const isolationLevel = waits ? v1.IsolationLevel.READ_UNCOMMITTED : v1.IsolationLevel.READ_COMMITTED;
+    const partitions = lookups.map(({ partition }) => partition);
+    endsOf(partitions, isolationLevel).then(found, (error: unknown) => {
       if (isStopped()) return;
       logger.warn(
         waits

@@ -133,7 +133,7 @@ export class ShareRunner implements Runner {
     this.#lookup = new RecordLookup(router);
     this.#handovers = new KeyHandovers({
       ...options,
-      endsOf: (partitions) => this.#endsOf(partitions, 'latest'),
+      endsOf: (partitions, isolationLevel) => this.#endsOf(partitions, 'latest', isolationLevel),
       onProgress: (groupId) => this.#scheduleDispatch(groupId),
       isStopped: () => this.#runtime.stopped !== undefined,
     });
@@ -413,7 +413,11 @@ export class ShareRunner implements Runner {
   }
 
   /** Looks up each log's start, end, or first offset for a timestamp. Returns -1 if there is no such offset. */
-  async #endsOf(partitions: readonly SharePartition[], spec: OffsetLookupSpec): Promise<number[]> {
+  async #endsOf(
+    partitions: readonly SharePartition[],
+    spec: OffsetLookupSpec,
+    isolationLevel = v1.IsolationLevel.READ_UNCOMMITTED,
+  ): Promise<number[]> {
     if (partitions.length === 0) return [];
     const { topics } = this.options.image();
     const queries = partitions.map(({ sharePartition: { topicId, partition } }) => ({
@@ -422,7 +426,6 @@ export class ShareRunner implements Runner {
       partition,
       spec,
     }));
-    const isolationLevel = v1.IsolationLevel.READ_UNCOMMITTED;
     const offsets = await listOffsets(this.options.router, queries, { isolationLevel, timeoutMs: LIST_OFFSETS_MS });
     return offsets.map(({ offset }) => offset);
   }
