@@ -42,6 +42,8 @@ export class AssignedPartition implements TopicPartition {
   isKnown: boolean;
   /** The requested start while the position is unknown. If undefined, auto.offset.reset applies. */
   beginning: Position | undefined;
+  /** Whether a lookup waits for a topic or partition that is unknown, instead of failing. */
+  waitsForTopic = false;
   /**
    * The error that keeps the partition from starting until the application seeks. If undefined, auto.offset.reset
    * applies.

@@ -185,6 +185,7 @@ function nothingCommitted(groupId: string, { topic, partition }: AssignedPartiti
  * A missing topic is retried if a group assigned it: either the brokers' metadata lags the coordinator's, or the group
  * will revoke the partition.
  */
-function shouldWait(error: BarnabasError, { assignedTopicId }: AssignedPartition): boolean {
-  return isRetriable(error) || (assignedTopicId !== undefined && error.errorName === 'UNKNOWN_TOPIC_OR_PARTITION');
+function shouldWait(error: BarnabasError, { assignedTopicId, waitsForTopic }: AssignedPartition): boolean {
+  const mayAppear = waitsForTopic || assignedTopicId !== undefined;
+  return isRetriable(error) || (mayAppear && error.errorName === 'UNKNOWN_TOPIC_OR_PARTITION');
 }

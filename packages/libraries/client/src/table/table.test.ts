@@ -211,3 +211,26 @@ describe('on a topic with a retention limit', () => {
     },
   );
 });
+
+test.each(['learns of it', 'has the topic again'])(
+  'a table keeps following an added partition that is unknown to its leader, until that %s',
+  async (event) => {
+    const table = await open();
+    let isBehind = true;
+    harness.cluster.intercept(({ method }) =>
+      method === 'ListOffsets' && isBehind ? { kind: 'error', error: 'UNKNOWN_TOPIC_OR_PARTITION' } : undefined,
+    );
+    harness.cluster.addPartitions('stock', 4);
+    await harness.run(harness.client.router.view.refresh?.() as Promise<void>);
+    await harness.pass(60_000);
+    if (event === 'has the topic again') {
+      await harness.run(harness.client.admin().deleteTopics(['stock']));
+      await harness.pass(20_000);
+      harness.cluster.createTopic('stock', 4);
+      await harness.pass(10_000);
+    }
+    isBehind = false;
+    for (const key of KEYS) await harness.run(table.set(key, 'new'));
+    expect(table.size).toBe(KEYS.length);
+  },
+);

@@ -79,6 +79,7 @@ export class Table {
       onError: (error) => this.#onReadFailed(error),
       timeout: { ms: this.#timeoutMs, error: () => this.#timeoutError() },
       isQuiet: true,
+      waitsForTopic: true,
     });
     this.#producer = new Producer(router, { lingerMs: 0 });
     this.#stopListening = router.onChange(() => {

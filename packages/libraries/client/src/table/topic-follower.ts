@@ -30,6 +30,8 @@ export interface TopicFollowerParts {
   readonly onError?: (error: Error) => number | undefined;
   /** Limits each wait, or with `isPerStall` each period without progress. */
   readonly timeout: { readonly ms: number; readonly isPerStall?: boolean; readonly error: () => BarnabasError };
+  /** Waits for a partition that its leader does not know yet, or whose topic is being recreated. */
+  readonly waitsForTopic?: boolean;
   /** Suppresses tracing spans and warnings about unavailable partitions. */
   readonly isQuiet?: boolean;
 }
@@ -123,6 +125,7 @@ export class TopicFollower {
   #begin(partition: number): void {
     const assigned = new AssignedPartition({ topic: this.#parts.topic, partition }, UNKNOWN_POSITION);
     assigned.beginning = 'earliest';
+    assigned.waitsForTopic = this.#parts.waitsForTopic === true;
     this.#partitions[partition]?.leave();
     this.#partitions[partition] = assigned;
     this.#reading.add([assigned]);
