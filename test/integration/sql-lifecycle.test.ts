@@ -102,6 +102,43 @@ describe('after partitions were added', () => {
     await changes.return();
   });
 
+  test('a join of two streams, a join with a table and a window stay exact, also after a restart', async () => {
+    const ids = ['a', 'b', 'c', 'd', 'e', 'f'];
+    for (const name of ['bills', 'pays'])
+      await sql(west, `CREATE STREAM ${name} (id VARCHAR KEY, n BIGINT) WITH (partitions=1)`);
+    await sql(west, 'CREATE TABLE payers (id VARCHAR PRIMARY KEY, n BIGINT) WITH (partitions=1)');
+    const insert = (name: string) => sql(west, `INSERT INTO ${name} VALUES ${ids.map((id) => `('${id}', 1)`).join()}`);
+    const expectRows = async (name: string, expected: number) => {
+      const total = async () => Number((await sql(west, `SELECT sum(n) AS total FROM ${name}`))[0]?.['total']);
+      await until(async () => (await total()) >= expected);
+      expect([name, await total()]).toEqual([name, expected]);
+    };
+    await insert('payers');
+    await sql(west, 'CREATE STREAM paid AS SELECT b.id, p.n FROM bills b JOIN pays p WITHIN 1 HOUR ON b.id = p.id');
+    await sql(west, 'CREATE STREAM named AS SELECT p.id, u.n FROM pays p JOIN payers u ON p.id = u.id');
+    await sql(
+      west,
+      'CREATE TABLE sums AS SELECT id, window_start, count(*) AS n FROM pays WINDOW TUMBLING (SIZE 100000 DAYS) GROUP BY id',
+    );
+    await insert('bills');
+    await insert('pays');
+    await expectRows('paid', ids.length);
+    await grow('pays');
+    const send = async () => {
+      // A new client knows the current partition count.
+      const producer = nodes.client({ bootstrap: westBootstrap }).producer();
+      await Promise.all(ids.map((key) => producer.send({ topic: 'pays', key, value: '{"n":1}' })));
+    };
+    await send();
+    for (const name of ['paid', 'named', 'sums']) await expectRows(name, 2 * ids.length);
+    await nodes.stop('west');
+    const restarted = await nodes.start({ name: 'west', config: CONFIG });
+    [west, westBootstrap] = [nodes.client(restarted), restarted.bootstrap ?? ''];
+    await send();
+    for (const name of ['paid', 'named', 'sums']) await expectRows(name, 3 * ids.length);
+    expect(await sql(west, 'SELECT DISTINCT n FROM sums')).toEqual([{ n: 3 }]);
+  }, 180_000);
+
   test('a query that keeps the rows of a table fails with the reason and a remedy', async () => {
     await west.admin().createTopics([{ name: 'users', partitions: 1 }]);
     await sql(west, 'CREATE TABLE users (id VARCHAR PRIMARY KEY, city VARCHAR)');

@@ -4,7 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { silentLogger } from '@barnabas/common';
-import { Streams, StreamsBuilder } from '@barnabas/streams';
+import { JoinWindows, Streams, StreamsBuilder, TimeWindows } from '@barnabas/streams';
 import type { KStream, StreamsOptions } from '@barnabas/streams';
 import { startTestNode } from '../support/test-node';
 import type { RunningNode } from '../support/test-node';
@@ -246,6 +246,72 @@ describe('added partitions', () => {
       expect(output.toSorted()).toEqual([...results(1), ...results(2)].toSorted());
     },
   );
+
+  test('a store without a changelog does not continue on the new partitions after a restart', async () => {
+    const build: Build = (builder) =>
+      builder
+        .stream('web')
+        .groupByKey()
+        .count({ name: 'counts', logging: false })
+        .toStream()
+        .mapValues(String)
+        .to('out');
+    const first = await start('a', build);
+    await sendKeys();
+    await expectOutput('1');
+    await first.close();
+    await grow();
+    await expect(start('a', build)).rejects.toThrow('web has changed from 2 to 3');
+  });
+
+  test('a windowed aggregate behind a repartition topic stays exact', async () => {
+    await start('a', (builder) =>
+      builder
+        .stream('web')
+        .repartition()
+        .groupByKey()
+        .windowedBy(TimeWindows.ofSizeWithNoGrace(Date.now() * 2))
+        .count({ name: 'counts' })
+        .toStream()
+        .map((window, total) => [window.key, `${window.key}=${total}`])
+        .to('out'),
+    );
+    await sendKeys();
+    await grow();
+    await sendKeys();
+    await expectOutput(...results(2));
+  });
+
+  test('a join stops when one input grows, and joins its earlier records as its error advises', async () => {
+    const join =
+      (prepare = (stream: KStream<string, string>) => stream): Build =>
+      (builder) =>
+        prepare(builder.stream('web'))
+          .join(
+            builder.stream('shop-a'),
+            (_left, right, key) => `${key}=${right}`,
+            JoinWindows.ofTimeDifferenceWithNoGrace(3_600_000),
+            { name: 'pairs' },
+          )
+          .to('out');
+    const first = await start('a', join());
+    await sendKeys('1', 'shop-a');
+    await until(
+      async () =>
+        (await client.admin().listGroupOffsets(applicationId)).reduce((sum, { offset }) => sum + offset, 0) ===
+        KEYS.length,
+    );
+    await grow();
+    await sendKeys();
+    await until(() => failures.length > 0);
+    expect(failures.splice(0)).toEqual([expect.stringContaining('web has changed from 2 to 3')]);
+    await first.close();
+    await start(
+      'a',
+      join((stream) => stream.repartition({ partitions: 2 })),
+    );
+    await expectOutput(...results(1));
+  });
 
   test('a table continues with its state as the error advises', async () => {
     const first = await start('a', (builder) => builder.table('web', {}, { name: 'rows' }).toStream().to('out'));

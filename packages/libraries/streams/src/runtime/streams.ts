@@ -454,12 +454,12 @@ export class Streams {
    * that have no changelog, whose partition count would show a change.
    */
   async #firstCounts(resetOf: StartOffsetsParts['resetOf']): Promise<ReadonlyMap<string, number>> {
-    const fromSources = this.#subTopologies.filter(
-      ({ isGlobal, stores }) => !isGlobal && stores.some(({ source }) => source !== undefined),
+    const unlogged = this.#subTopologies.filter(
+      ({ isGlobal, stores }) => !isGlobal && stores.some(({ source, logged }) => source !== undefined || !logged),
     );
-    if (fromSources.length === 0 && this.#inputTopics().every((topic) => resetOf(topic) !== 'latest')) return new Map();
+    if (unlogged.length === 0 && this.#inputTopics().every((topic) => resetOf(topic) !== 'latest')) return new Map();
     const counts = await committedCounts(this.#client.admin(), this.#options.applicationId);
-    for (const sub of fromSources) checkUnchanged(sub, this.#counts, (topic) => counts.get(topic));
+    for (const sub of unlogged) checkUnchanged(sub, this.#counts, (topic) => counts.get(topic));
     return counts;
   }
 
