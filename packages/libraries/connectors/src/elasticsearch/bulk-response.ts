@@ -21,6 +21,8 @@ export interface Verdict {
   /** The actions to retry, in request order. */
   readonly retry: readonly Action[];
   readonly rejected: readonly Rejection[];
+  /** The actions that changed nothing, because the server has their id or a higher version. */
+  readonly conflicts: readonly Action[];
   /** The reason for the retry. */
   readonly reason: string;
 }
@@ -46,6 +48,7 @@ export function itemsOf(body: string, actions: readonly Action[]): Item[] {
 export function classifyResults(actions: readonly Action[], items: readonly Item[]): Verdict {
   const again: Action[] = [];
   const rejected: Rejection[] = [];
+  const conflicts: Action[] = [];
   const waiting = new Set<string>();
   let reason = '';
   for (const [place, action] of actions.entries()) {
@@ -60,9 +63,9 @@ export function classifyResults(actions: readonly Action[], items: readonly Item
     } else if (!isWritten(action, item.status)) {
       if (!isDocumentError(item.status) || item.error?.type === CLOSED) throw new FinalError(textOf(action, item));
       rejected.push({ record: action.record, error: new Error(textOf(action, item)) });
-    }
+    } else if (item.status === 409) conflicts.push(action);
   }
-  return { retry: again, rejected, reason };
+  return { retry: again, rejected, conflicts, reason };
 }
 
 /** A conflict means that a newer version exists or, for `create`, that the document already exists. */

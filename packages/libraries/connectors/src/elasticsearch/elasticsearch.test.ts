@@ -168,6 +168,16 @@ test('a duplicate or late record never overwrites a newer Elasticsearch document
   expect(reported).toEqual([]);
 });
 
+test('the Elasticsearch sink warns of records that it drops because their key has moved to a lower offset', async () => {
+  const { task, logged } = await stage();
+  await task.put([record(90, 'a', { n: 1 })]);
+  expect(logged).toEqual([]);
+  const original = { topic: 'Orders', partition: 2 };
+  for (let offset = 0; offset < 7; offset++) await task.put([record(offset, 'a', { n: 2 }, { original })]);
+  expect(logged).toHaveLength(3);
+  expect(logged[2]).toMatch(/Orders-2 at offset 3.*orders\/a.*4 such records.*partitions were added/);
+});
+
 test('the Elasticsearch sink resends only the documents that an overloaded server rejected', async () => {
   const { server, task, reported } = await stage();
   server.busy.add('b');

@@ -25,6 +25,8 @@ class ElasticsearchSinkTask implements SinkTask {
   #client: SearchClient | undefined;
   /** Indices that already have a mapping, or that the server maps dynamically. */
   readonly #mapped = new Set<string>();
+  #conflicts = 0;
+  #nextWarning = 1;
 
   start(config: ConnectorConfig, context: SinkTaskContext): Promise<void> {
     this.#settings = new Settings(keys, config);
@@ -81,6 +83,7 @@ class ElasticsearchSinkTask implements SinkTask {
       assertSuccess(response);
       const verdict = classifyResults(remaining, itemsOf(response.body, remaining));
       rejected.push(...verdict.rejected);
+      this.#reportConflicts(verdict.conflicts);
       remaining = verdict.retry;
       if (remaining.length > 0)
         throw new Error(
@@ -96,6 +99,26 @@ class ElasticsearchSinkTask implements SinkTask {
     for (const half of [remaining.slice(0, middle), remaining.slice(middle)])
       rejected.push(...(await this.#write(half, signal)));
     return rejected;
+  }
+
+  /**
+   * A redelivered record cannot be told from a new one whose offset is reused or belongs to another partition. The
+   * first conflict is reported, and then each doubling of their number.
+   */
+  #reportConflicts(conflicts: readonly Action[]): void {
+    const hasOwnVersions = this.#settings.optional('external.version.header') !== undefined;
+    const byOffset = conflicts.filter(({ isVersioned }) => !isVersioned || !hasOwnVersions);
+    this.#conflicts += byOffset.length;
+    const last = byOffset.at(-1);
+    if (last === undefined || this.#conflicts < this.#nextWarning) return;
+    this.#nextWarning = 2 * this.#conflicts;
+    const { original, offset } = last.record;
+    this.#running.log(
+      `Did not write ${original.topic}-${original.partition} at offset ${offset}, because document ${last.index}/${last.id} has that offset or a higher one (${this.#conflicts} such records so far). ` +
+        'That is harmless while records are redelivered after a restart. If partitions were added, the topic was recreated, or a failover or restore lost records, new records are being dropped: ' +
+        'write to a new index, and set external.version.header if keys have moved to other partitions.',
+      'warn',
+    );
   }
 
   async #reject({ record, error }: Rejection): Promise<void> {
