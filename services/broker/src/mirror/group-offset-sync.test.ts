@@ -52,10 +52,7 @@ function positions(sourceOffsets: Offsets, hidden: Offsets = {}) {
     state,
     committed,
     writes: () => writes,
-    follow: (cut?: object) => {
-      const mirror = { ...pair.mirror, partitions: [{ mirror: { cut } }] } as unknown as TopicImage;
-      return followed.follow([{ ...pair, mirror }], () => true, jest.fn());
-    },
+    follow: () => followed.follow([pair], () => true, jest.fn()),
     promoteWhenAsked: () => (onFetch = () => (state.mirror = 'promoted')),
   };
 }
@@ -112,20 +109,4 @@ test('group offset mirroring does not overwrite offsets once the topic has been 
   promoteWhenAsked();
   expect(await follow()).toEqual([]);
   expect(committed.size).toBe(0);
-});
-
-test('after a failback, an offset in the truncated records is moved back unless the source replaces it', async () => {
-  const { follow, committed } = positions({ replaced: 9 });
-  const commit = (groupId: string, offset: number, leaderEpoch = -1) =>
-    committed.set(groupId, { topic: 'west.orders', partition: 0, offset, leaderEpoch });
-  commit('replaced', 8);
-  commit('truncated', 8);
-  commit('before', 4);
-  commit('after', 8, 3);
-  const cut = { offset: 5, endOffset: 8, leaderEpoch: 3 };
-  await follow(cut);
-  expect([...committed.values()].map(({ offset }) => offset)).toEqual([9, 5, 4, 8]);
-  commit('truncated', 7);
-  await follow(cut);
-  expect(committed.get('truncated')?.offset).toBe(7);
 });

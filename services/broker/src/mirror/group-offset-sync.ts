@@ -5,14 +5,13 @@
  *
  * A group that has local members is skipped and reported. After a crash, former members count until their sessions
  * expire. If a mirror ends below a group's source offset, the mirror's end offset is committed for now: the group has
- * read everything available, and after a failover it must not skip records that it never saw. For the same reason, a
- * local offset in records that a failback has truncated is moved back, if the source has no offset to replace it.
+ * read everything available, and after a failover it must not skip records that it never saw.
  */
 import type { Logger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { Admin, FetchedOffset, OffsetToCommit } from '@barnabas/client';
-import { divergenceOf, isMirror } from '@barnabas/metadata';
-import type { MetadataImage, MirrorCutImage, TopicImage } from '@barnabas/metadata';
+import { isMirror } from '@barnabas/metadata';
+import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { DeletionDetector, syncEachGroup, hasLocalMembers, reportRemovedOffsets } from './group-sync-helpers.js';
 import type { CapListener } from './group-sync-helpers.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
@@ -30,17 +29,8 @@ interface OffsetToSync {
   readonly metadata: string;
 }
 
-/** A truncation of records that the source does not have. */
-interface Cut extends MirrorCutImage {
-  readonly id: string;
-  readonly topicId: string;
-  readonly partition: number;
-}
-
 export class GroupOffsetSync {
   readonly #missing = new DeletionDetector();
-  /** The truncations that all local offsets have been checked against. Later commits are in the new records. */
-  #checkedCuts: ReadonlySet<string> = new Set();
 
   constructor(
     private readonly source: Pick<SourceCluster, 'admin'>,
@@ -60,34 +50,9 @@ export class GroupOffsetSync {
     const [listed, local] = await Promise.all([this.source.admin.listGroups(), this.admin.listGroups()]);
     const sourceGroupIds = new Set(listed.map(({ groupId }) => groupId));
     const groupIds = new Set([...sourceGroupIds, ...local.map(({ groupId }) => groupId)]);
-    const cuts = cutsOf(pairs);
-    const newCuts = cuts.filter(({ id }) => !this.#checkedCuts.has(id));
-    const failures = await syncEachGroup(
-      'committed offsets of group',
-      [...groupIds].filter(isFollowed),
-      async (groupId) => {
-        await this.#syncGroup(groupId, sourceGroupIds.has(groupId), pairs, onCapped);
-        if (newCuts.length > 0) await this.#rewind(groupId, newCuts);
-      },
+    return syncEachGroup('committed offsets of group', [...groupIds].filter(isFollowed), (groupId) =>
+      this.#syncGroup(groupId, sourceGroupIds.has(groupId), pairs, onCapped),
     );
-    if (failures.length === 0) this.#checkedCuts = new Set(cuts.map(({ id }) => id));
-    return failures;
-  }
-
-  async #rewind(groupId: string, cuts: readonly Cut[]): Promise<void> {
-    const rewound = (await this.admin.listGroupOffsets(groupId)).flatMap((local): OffsetToCommit[] => {
-      const { topic, topicId, partition, offset, leaderEpoch, metadata, mirrored } = local;
-      const cut = cuts.find((one) => one.topicId === topicId && one.partition === partition);
-      if (cut === undefined || mirrored === true || leaderEpoch >= cut.leaderEpoch) return [];
-      return offset > cut.offset && offset <= cut.endOffset ? [{ topic, partition, offset: cut.offset, metadata }] : [];
-    });
-    if (rewound.length === 0) return;
-    try {
-      await this.admin.alterGroupOffsets(groupId, rewound);
-    } catch (error) {
-      // The group reads the mirror, and its members detect the truncation themselves.
-      if (!(error instanceof BarnabasError) || error.errorName !== 'NON_EMPTY_GROUP') throw error;
-    }
   }
 
   async #syncGroup(
@@ -171,17 +136,6 @@ export class GroupOffsetSync {
       if (!(error instanceof BarnabasError) || error.errorName !== 'GROUP_SUBSCRIBED_TO_TOPIC') throw error;
     }
   }
-}
-
-function cutsOf(pairs: readonly MirroredTopic[]): Cut[] {
-  return pairs.flatMap(({ mirror: { id: topicId, partitions } }) =>
-    partitions.flatMap(({ mirror }, partition) => {
-      const cut = divergenceOf(mirror);
-      return cut === undefined
-        ? []
-        : [{ ...cut, topicId, partition, id: `${cut.leaderEpoch}/${keyOf(topicId, partition)}` }];
-    }),
-  );
 }
 
 /** Omits the source's leader epoch, which is meaningless in this cluster. */

@@ -23,6 +23,7 @@ import type { SettingRules } from './mirror-settings.js';
 import { NameFilters } from './name-filters.js';
 import { ShareStateSync } from './share-state-sync.js';
 import type { MirroredTopic, SourceCluster } from './source-cluster.js';
+import { TruncatedPositions } from './truncated-positions.js';
 
 export type MirrorController = Pick<
   ControllerClient,
@@ -55,6 +56,7 @@ export class LinkSynchronizer {
   readonly #parts: LinkSynchronizerParts;
   readonly #positions: GroupOffsetSync;
   readonly #shares: ShareStateSync;
+  readonly #truncated: TruncatedPositions;
   readonly #filters: NameFilters;
   #timer: Timer | undefined;
   #isStopped = false;
@@ -69,6 +71,7 @@ export class LinkSynchronizer {
     this.#filters = new NameFilters(parts.timers);
     this.#positions = new GroupOffsetSync(parts.source, parts.admin, parts.image, parts.logger);
     this.#shares = new ShareStateSync(parts.source, parts.admin, parts.logger);
+    this.#truncated = new TruncatedPositions(parts.admin);
     this.#refresh();
   }
 
@@ -125,8 +128,12 @@ export class LinkSynchronizer {
       await this.#attempt(problems, () => this.#syncSettings(topics, problems));
     }
     if (config['sync.topic.acls.enabled']) await this.#attempt(problems, () => this.#syncAcls(topics));
-    if (config.groups === '') return;
-    await this.#syncGroups(topics, startedAt, problems);
+    if (config.groups === '') await this.#rewindTruncated(problems);
+    else await this.#syncGroups(topics, startedAt, problems);
+  }
+
+  #rewindTruncated(problems: string[]): Promise<void> {
+    return this.#attempt(problems, async () => void problems.push(...(await this.#truncated.rewind(this.#mirrors()))));
   }
 
   async #syncGroups(topics: readonly TopicDescription[], startedAt: number, problems: string[]): Promise<void> {
@@ -156,6 +163,7 @@ export class LinkSynchronizer {
         problems.push(...(await positions.follow(pairs, isFollowed, onCapped)));
       });
     }
+    await this.#rewindTruncated(problems);
     if (problems.length > before || this.#isStopped) return;
     const queries = [...capped.values()].map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const }));
     const ends = queries.length === 0 ? [] : await admin.listOffsets(queries);

@@ -114,7 +114,7 @@ export class ShareStateSync {
 }
 
 /** Returns an empty list if the cluster's release does not support share groups. */
-async function listShareGroups(admin: Pick<Admin, 'shareGroups'>): Promise<readonly string[]> {
+export async function listShareGroups(admin: Pick<Admin, 'shareGroups'>): Promise<readonly string[]> {
   try {
     return (await admin.shareGroups().list()).map(({ groupId }) => groupId);
   } catch (error) {
