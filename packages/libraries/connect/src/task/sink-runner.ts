@@ -41,7 +41,8 @@ export class SinkRun {
   /** The offset after the last record passed to `put`, for each assigned partition. */
   readonly #put = new Map<string, TopicPartitionOffset>();
   readonly #committed = new Map<string, bigint>();
-  readonly #owned = new Set<string>();
+  /** The topic id of each owned partition. A position must not be committed to a recreated topic. */
+  readonly #owned = new Map<string, { readonly topicId?: string }>();
   /** The lineage version with which each partition was opened. */
   readonly #versions = new Map<string, GivenPartition & { readonly version: number }>();
   readonly #topics = new Set<string>();
@@ -140,7 +141,11 @@ export class SinkRun {
   }
 
   async #open(partitions: readonly GivenPartition[]): Promise<void> {
-    for (const partition of partitions) this.#owned.add(formatPartition(partition));
+    for (const partition of partitions)
+      this.#owned.set(
+        formatPartition(partition),
+        partition.topicId === undefined ? {} : { topicId: partition.topicId },
+      );
     if (this.task.open === undefined) return;
     const lineages = await this.client.admin().describeLineages(partitions);
     const given = partitions.map((partition, index) => {
@@ -261,6 +266,7 @@ export class SinkRun {
         offsets.map(({ topic, partition, offset }) => ({
           topic,
           partition,
+          ...this.#owned.get(formatPartition({ topic, partition })),
           offset: Number(offset),
           metadata: RETAINED_OFFSET,
         })),

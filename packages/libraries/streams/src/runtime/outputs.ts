@@ -7,7 +7,11 @@ import type { ConsumerGroupMetadata, Producer, ProducerRecord, RecordMetadata, T
 import { toError } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 
-export type Offsets = readonly (TopicPartition & { readonly offset: number; readonly metadata?: string })[];
+export type Offsets = readonly (TopicPartition & {
+  readonly offset: number;
+  readonly metadata?: string;
+  readonly topicId?: string;
+})[];
 
 /** Errors that reject one record permanently. */
 const RECORD_ERRORS = ['MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE', 'INVALID_RECORD', 'INVALID_TIMESTAMP'];

@@ -68,16 +68,17 @@ test('aborting a transaction closes all tasks, including those whose partitions 
   expect([closed, tasks.all]).toEqual([['closed', 'aborted'], []]);
 });
 
-test('a streams instance does not commit a transaction for tasks assigned before it was removed from the group', async () => {
+test('a streams instance commits under the topic id and the membership with which its tasks were assigned', async () => {
   const consumer = new PartitionLosingConsumer();
-  const committed: number[] = [];
+  const committed: unknown[] = [];
   const tasks = new TaskSet({
     clock: systemClock,
     subTopologies: [{ id: 0, nodes: [{ kind: 'source', topics: ['clicks'] }] }],
     names: { inTopology: (topic: string) => topic, onCluster: (topic: string) => topic },
     outputs: {
       isTransactional: true,
-      commit: async (committer: () => { readonly incarnation: number }) => committed.push(committer().incarnation),
+      commit: async (committer: () => { readonly incarnation: number }, offsets: unknown) =>
+        committed.push(committer().incarnation, offsets),
     },
     consumer,
     makeTask: () => ({
@@ -95,12 +96,12 @@ test('a streams instance does not commit a transaction for tasks assigned before
     statefulInputs: { checkCommit: async () => {} },
     metadataOf: () => '',
   } as never);
-  tasks.assigned([CLICKS]);
+  tasks.assigned([{ ...CLICKS, topicId: 'first' }]);
   await tasks.commit();
   // The member is removed and is assigned the partition again before `lost` runs.
   consumer.incarnation = 2;
   await expect(tasks.commit()).rejects.toThrow('was removed from group');
-  expect(committed).toEqual([1]);
+  expect(committed).toEqual([1, [{ ...CLICKS, topicId: 'first', offset: 7, metadata: '' }]]);
 });
 
 test('closing a task during restoration does not fail the application', async () => {

@@ -56,6 +56,8 @@ export class TaskSet {
   readonly #paused = new Set<string>();
   /** The first offset read from each partition since it was assigned. */
   readonly #firstRead = new Map<string, number>();
+  /** The topic id under which each partition was assigned. A position must not be committed to a recreated topic. */
+  readonly #topicIds = new Map<string, string>();
   /** The member incarnation that the tasks belong to. */
   #membership: string | undefined;
   /** The index of the task with which the next round starts. */
@@ -159,7 +161,14 @@ export class TaskSet {
     const offsets = positions.flatMap(([task, of]) =>
       [...of].map(([name, offset]) => {
         const topic = names.onCluster(name);
-        return { topic, partition: task.partition, offset, metadata: metadataOf(topic) };
+        const topicId = this.#topicIds.get(`${topic}-${task.partition}`);
+        return {
+          topic,
+          ...(topicId !== undefined && { topicId }),
+          partition: task.partition,
+          offset,
+          metadata: metadataOf(topic),
+        };
       }),
     );
     await outputs.commit(() => this.#committer(), offsets);
@@ -184,8 +193,10 @@ export class TaskSet {
     );
   }
 
-  assigned(partitions: readonly TopicPartition[]): void {
+  assigned(partitions: readonly (TopicPartition & { readonly topicId?: string })[]): void {
     for (const partition of partitions) {
+      if (partition.topicId !== undefined)
+        this.#topicIds.set(`${partition.topic}-${partition.partition}`, partition.topicId);
       const id = this.#idOf(partition);
       const others = this.#inputs.get(id)?.filter(({ topic }) => topic !== partition.topic) ?? [];
       this.#inputs.set(id, [...others, partition]);
