@@ -197,8 +197,11 @@ function waitUntilFollowed(
   link: string,
   names: readonly string[],
 ): Promise<readonly DescribedTopic[]> {
+  // Asking for the link by name would fail on a node that does not know it yet.
+  const describeNamed = async (): Promise<readonly DescribedTopic[]> =>
+    (await describeMirrors(admin, [])).topics.filter((one) => one.link === link && names.includes(one.topic));
   const poll = async () => {
-    const topics = (await describeMirrors(admin, [link])).topics.filter(({ topic }) => names.includes(topic));
+    const topics = await describeNamed();
     const all = topics.flatMap(({ partitions }) => partitions);
     const done = all.filter(({ progress }) => (progress?.sourceEndOffset ?? -1) >= 0).length;
     const fatalError = all.find(({ progress }) => progress?.error?.retriable === false)?.progress?.error;
@@ -207,8 +210,8 @@ function waitUntilFollowed(
     // The node that has responded may not know of the change yet.
     if (done < all.length || topics.length < names.length) return state;
     // The truncations were read before the progress, so they may be older.
-    const described = await describeMirrors(admin, [link]);
-    return { ...state, result: described.topics.filter(({ topic }) => names.includes(topic)) };
+    const result = await describeNamed();
+    return result.length < names.length ? state : { ...state, result };
   };
   const interrupted = `Interrupted. Mirroring continues in the background. See "barnabas mirrors describe ${link}".`;
   return waitUntilDone(context, poll, { intervalMs: POLL_INTERVAL_MS, interrupted });

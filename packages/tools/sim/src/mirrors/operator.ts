@@ -131,7 +131,9 @@ export class MirrorOperator {
     await this.#waitUntil(life, ({ problems }) => {
       isReported = problems.some((problem) => problem.startsWith(`Topic ${name} was deleted`));
       const sourceId = standby.image?.topics.named(name)?.mirror?.topicId;
-      const isCurrent = sourceId !== undefined && sourceId === standby.other.image?.topics.named(name)?.id;
+      // A controller that replays its log still shows the old topic.
+      const source = standby.other.controller.isActive ? standby.other.image : undefined;
+      const isCurrent = sourceId !== undefined && sourceId === source?.topics.named(name)?.id;
       return isReported || isCurrent ? undefined : `the link does not report that ${name} was deleted`;
     });
     if (isReported) await this.deleteTopic(life, standby, name);
