@@ -83,6 +83,7 @@ test('a streams instance commits under the topic id and the membership with whic
     consumer,
     makeTask: () => ({
       isReady: true,
+      partition: CLICKS.partition,
       uncommitted: [],
       start: async () => {},
       flush: () => Promise.resolve(),
