@@ -64,10 +64,13 @@ export class ApplicationsWorld extends Cluster {
     repeated: ErrorName,
   ): Promise<void> {
     while (!isDone()) {
-      await life.retry(call).catch((error: unknown) => {
-        const isExpected = error instanceof BarnabasError && [repeated, ...TOO_FEW_BROKERS].includes(error.errorName);
-        if (!isExpected) throw error;
-      });
+      // The error for a repeated deletion is retriable.
+      await life
+        .retry(async () => isDone() || call())
+        .catch((error: unknown) => {
+          const isExpected = error instanceof BarnabasError && [repeated, ...TOO_FEW_BROKERS].includes(error.errorName);
+          if (!isExpected) throw error;
+        });
       if (!isDone()) await life.sleep(200);
     }
   }
