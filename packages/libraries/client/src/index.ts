@@ -45,6 +45,7 @@ export { ConsumerBatch } from './consumer/consumer-batch.js';
 export type { BatchRecord } from './consumer/consumer-batch.js';
 export { listEachOffset, listOffsets } from './consumer/list-offsets.js';
 export type {
+  ExtendedOffsetQuery,
   FoundOffset,
   ListOffsetsOptions,
   OffsetQuery,

@@ -2,7 +2,7 @@
  * Compares a partition's log with its promoted mirror, which it is about to follow. Retention may have removed the
  * records around the promotion from either log. Protocol: docs/protocols/mirroring.md, section 4.
  */
-import type { Admin, MirrorPartitionDescription, OffsetSpec } from '@barnabas/client';
+import type { Admin, ExtendedOffsetQuery, MirrorPartitionDescription } from '@barnabas/client';
 import type { PartitionLog } from '@barnabas/log';
 import type { SourceEpochImage } from '@barnabas/metadata';
 
@@ -78,7 +78,7 @@ export async function startOfMissingRecords(
 
 async function find(
   { admin, place }: PromotedPartition,
-  spec: OffsetSpec,
+  spec: ExtendedOffsetQuery['spec'],
 ): Promise<{ readonly offset: number; readonly leaderEpoch: number }> {
   const [found] = await admin.listOffsets([{ ...place, spec }]);
   return found ?? { offset: -1, leaderEpoch: -1 };

@@ -13,7 +13,7 @@ import { callLeaders } from '../cluster/leader-calls.js';
 import { addressOf } from '../cluster/broker-conversion.js';
 import { resolveLineage } from '../consumer/lineages.js';
 import { listOffsets } from '../consumer/list-offsets.js';
-import type { FoundOffset, OffsetQuery } from '../consumer/list-offsets.js';
+import type { ExtendedOffsetQuery, FoundOffset } from '../consumer/list-offsets.js';
 import type { TopicPartition } from '../records.js';
 import type {
   AdminCallOptions,
@@ -290,11 +290,11 @@ export class Admin {
   }
 
   /**
-   * Looks up offsets by log end, by timestamp, or as the first record at or after an offset. Results are in request
-   * order.
+   * Looks up offsets by log end, by timestamp, by leader epoch, or as the first record at or after an offset. Results
+   * are in request order.
    */
   listOffsets(
-    queries: readonly OffsetQuery[],
+    queries: readonly ExtendedOffsetQuery[],
     options: AdminCallOptions & { readonly isolationLevel?: 'read_uncommitted' | 'read_committed' } = {},
   ): Promise<readonly FoundOffset[]> {
     const isCommitted = options.isolationLevel === 'read_committed';

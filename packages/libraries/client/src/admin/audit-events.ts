@@ -2,6 +2,7 @@
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { AuditOutcome, AuditRecord } from '@barnabas/protocol';
 import type { BarnabasClient } from '../client.js';
+import type { Admin } from './admin.js';
 
 /** An event must match every field that is set. Text fields match a substring, ignoring case. */
 export interface AuditFilter {
@@ -35,6 +36,11 @@ export interface AuditPage {
   readonly next: number | undefined;
 }
 
+/** The parts of a client that reading the audit log needs. */
+type AuditClient = Pick<BarnabasClient, 'consumer' | 'router'> & {
+  admin(): Pick<Admin, 'describeTopics' | 'listOffsets'>;
+};
+
 const PARTITION = { topic: '__audit_log', partition: 0 };
 const WINDOW_RECORDS = 1_000;
 const MAX_SCANNED_BYTES = 16 * 1024 * 1024;
@@ -54,7 +60,7 @@ function matches(record: AuditRecord, filter: AuditFilter): boolean {
 }
 
 /** Reads a page of the audit log, which is empty if the topic does not exist. Requires READ on `__audit_log`. */
-export async function readAuditEvents(client: BarnabasClient, query: AuditQuery = {}): Promise<AuditPage> {
+export async function readAuditEvents(client: AuditClient, query: AuditQuery = {}): Promise<AuditPage> {
   const { limit = 100, before = Number.POSITIVE_INFINITY } = query;
   if (!Number.isInteger(limit) || limit < 1)
     throw new BarnabasError('INVALID_REQUEST', `The limit must be a positive integer, but is ${limit}`);
@@ -76,7 +82,7 @@ export async function readAuditEvents(client: BarnabasClient, query: AuditQuery 
 }
 
 /** An event is appended after it occurs, so only the start of a time range narrows the offsets. */
-async function rangeOf(client: BarnabasClient, sinceMs: number | undefined): Promise<readonly [number, number]> {
+async function rangeOf(client: AuditClient, sinceMs: number | undefined): Promise<readonly [number, number]> {
   const [admin, options] = [client.admin(), { timeoutMs: TIMEOUT_MS }];
   try {
     await admin.describeTopics([PARTITION.topic], options);
@@ -92,7 +98,7 @@ async function rangeOf(client: BarnabasClient, sinceMs: number | undefined): Pro
 }
 
 async function scan(
-  client: BarnabasClient,
+  client: AuditClient,
   from: number,
   to: number,
   visit: (text: string, offset: number) => void,

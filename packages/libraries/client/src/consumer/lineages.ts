@@ -4,7 +4,7 @@ import type { Lineage } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { TopicMetadata } from '../cluster/cluster-view.js';
 import { listOffsets } from './list-offsets.js';
-import type { OffsetSpec } from './list-offsets.js';
+import type { ExtendedOffsetQuery } from './list-offsets.js';
 
 /** Makes no call unless the topic is a mirror, or the offset of its promotion is not recorded. */
 export async function resolveLineage(
@@ -16,7 +16,7 @@ export async function resolveLineage(
   if (partition < 0 || partition >= partitions.length) throw noSuchPartition({ topic, partition }, partitions.length);
   const message = partitions[partition]?.lineage;
   const lineage = lineageFrom(topicId, message);
-  const find = async (spec: OffsetSpec): Promise<number> => {
+  const find = async (spec: ExtendedOffsetQuery['spec']): Promise<number> => {
     const options = { isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED, timeoutMs };
     const [found] = await listOffsets(router, [{ topic, topicId, partition, spec }], options);
     return Math.max(0, found?.offset ?? 0);

@@ -14,7 +14,7 @@ export type RemoteOffsetSpec = 'earliest-local' | 'latest-tiered' | 'earliest-pe
 
 /**
  * The offset to look up: either end of the log, the record with the highest timestamp (KIP-734), or the first record at
- * or after a timestamp or offset, or the end of a leader epoch (KIP-320).
+ * or after a timestamp or offset.
  */
 export type OffsetSpec =
   | 'earliest'
@@ -22,8 +22,7 @@ export type OffsetSpec =
   | 'max-timestamp'
   | RemoteOffsetSpec
   | { readonly timestamp: number }
-  | { readonly atOffset: number }
-  | { readonly endOfEpoch: number };
+  | { readonly atOffset: number };
 
 /** An offset to look up in a partition. */
 export interface OffsetQuery extends TopicPartition {
@@ -37,6 +36,12 @@ export interface OffsetQuery extends TopicPartition {
   readonly lagTo?: number | undefined;
   /** `lag` counts aborted records too. Older brokers ignore it. */
   readonly lagIncludesAborted?: boolean | undefined;
+}
+
+/** An `OffsetQuery` that may also ask for the end of a leader epoch (KIP-320). */
+export interface ExtendedOffsetQuery extends Omit<OffsetQuery, 'spec'> {
+  /** The offset to find, or the leader epoch whose end offset is wanted. */
+  readonly spec: OffsetSpec | { readonly endOfEpoch: number };
 }
 
 /** The result of an offset lookup. The offset is -1 if no record matches. */
@@ -56,7 +61,7 @@ export interface ListOffsetsOptions {
 /** Looks up offsets and returns them in request order. Rejects with the first error. */
 export async function listOffsets(
   router: ClusterRouter,
-  queries: readonly OffsetQuery[],
+  queries: readonly ExtendedOffsetQuery[],
   options: ListOffsetsOptions,
 ): Promise<FoundOffset[]> {
   return (await listEachOffset(router, queries, options)).map((result) => {
@@ -68,7 +73,7 @@ export async function listOffsets(
 /** Like `listOffsets`, but returns each error in place of its result. */
 export async function listEachOffset(
   router: ClusterRouter,
-  queries: readonly OffsetQuery[],
+  queries: readonly ExtendedOffsetQuery[],
   { isolationLevel, timeoutMs }: ListOffsetsOptions,
 ): Promise<(FoundOffset | BarnabasError)[]> {
   for (const query of queries) check(query);
@@ -83,14 +88,14 @@ export async function listEachOffset(
   });
   return results.map((result, index) => {
     if (result instanceof BarnabasError) return result;
-    const { topic, partition } = queries[index] as OffsetQuery;
+    const { topic, partition } = queries[index] as ExtendedOffsetQuery;
     const { offset, timestampMs, leaderEpoch, lag } = result;
     return { topic, partition, offset, timestamp: timestampMs, leaderEpoch, ...(lag !== undefined && { lag }) };
   });
 }
 
 /** On the wire, an invalid number would request the first available record. */
-function check({ topic, partition, spec }: OffsetQuery): void {
+function check({ topic, partition, spec }: ExtendedOffsetQuery): void {
   if (typeof spec !== 'object') return;
   const [value, description] =
     'endOfEpoch' in spec
@@ -104,13 +109,13 @@ function check({ topic, partition, spec }: OffsetQuery): void {
 }
 
 function toEntry(
-  { topic, topicId, partition, spec, lagFrom, lagTo, lagIncludesAborted }: OffsetQuery,
+  { topic, topicId, partition, spec, lagFrom, lagTo, lagIncludesAborted }: ExtendedOffsetQuery,
   currentLeaderEpoch = -1,
 ): v1.ListOffsetsEntry {
   return { topic, topicId, partition, spec: toSpec(spec), currentLeaderEpoch, lagFrom, lagTo, lagIncludesAborted };
 }
 
-function toSpec(spec: OffsetSpec): v1.ListOffsetsEntry['spec'] {
+function toSpec(spec: ExtendedOffsetQuery['spec']): v1.ListOffsetsEntry['spec'] {
   switch (spec) {
     case 'earliest':
       return { $case: 'earliest', earliest: true };

@@ -21,7 +21,7 @@ export async function settle(turns = 5): Promise<void> {
  * time.
  */
 export async function runUntil<T>(
-  { time }: TestEnvironment,
+  { time }: Omit<TestEnvironment, 'time'> & { readonly time: Pick<VirtualTime, 'advance'> },
   promise: Promise<T>,
   { stepMs = 10, limitMs = 600_000 }: { readonly stepMs?: number; readonly limitMs?: number } = {},
 ): Promise<T> {
