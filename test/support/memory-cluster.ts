@@ -55,7 +55,7 @@ abstract class MemoryNode {
     private readonly limits?: Partial<Limits>,
   ) {}
 
-  /** Replaces handlers for all later calls. `replace` gets the current ones, and may pass calls on to them. */
+  /** Replaces handlers for all later calls. `replace` gets the current ones, and may delegate to them. */
   intercept<S extends ServiceDefinition>(definition: S, replace: (next: Handlers<S>) => Partial<Handlers<S>>): void {
     const next = this.#handlersOf(definition.fullName);
     this.#intercepted.set(definition.fullName, { ...next, ...replace(next as Handlers<S>) } as AnyHandlers);
