@@ -112,6 +112,9 @@ test('consumer groups resume on a promoted mirror, and the old cluster then mirr
   const second = await readAsGroup(east, 'orders', 50 - (first.length - 50));
   expect([...first, ...second].filter((value) => value !== 'never committed')).toEqual(numbers(0, 100));
 
+  // The promotion aborts the open transaction before, between or after the new records.
+  await until(async () => (await endOf(east, 'orders')) === 102);
+
   // Failback.
   await link(west, 'to-east', east);
   await west.admin().alterMirrors('to-east', 'follow', { topics: ['orders'] });

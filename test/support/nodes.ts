@@ -68,20 +68,20 @@ export function addressOf(node: RunningNode, role: RoleName): string {
 
 /** Reads every record of the partitions up to their current end offsets, sorted by partition and offset. */
 export async function readAll(client: BarnabasClient, topic: string, partitions: number): Promise<readonly Found[]> {
-  const consumer = client.consumer();
+  const consumer = client.consumer({ autoOffsetReset: 'earliest' });
   const results: Found[] = [];
   try {
     const all = Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
     const ends = new Map((await consumer.endOffsets(all)).map(({ partition, offset }) => [partition, offset]));
-    await consumer.assign(all.map((item) => ({ ...item, position: 'earliest' as const })));
-    const remainingPartitions = new Set(
-      all.map(({ partition }) => partition).filter((partition) => ends.get(partition) !== 0),
-    );
-    if (remainingPartitions.size === 0) return results;
-    for await (const { partition, offset, key, value } of consumer) {
-      results.push({ partition, offset, key: key?.toString() ?? null, value: value?.toString() ?? null });
-      if (offset === (ends.get(partition) ?? 0) - 1) remainingPartitions.delete(partition);
-      if (remainingPartitions.size === 0) break;
+    const starts = await consumer.beginningOffsets(all);
+    await consumer.assign(starts.map(({ partition, offset }) => ({ topic, partition, position: { offset } })));
+    const endOf = (partition: number): number => ends.get(partition) ?? 0;
+    // The last offset may hold a transaction marker, so only the position shows that the end has been reached.
+    while (all.some((item) => consumer.position(item) < endOf(item.partition))) {
+      for (const { partition, offset, key, value } of await consumer.poll(100)) {
+        if (offset >= endOf(partition)) continue;
+        results.push({ partition, offset, key: key?.toString() ?? null, value: value?.toString() ?? null });
+      }
     }
   } finally {
     await consumer.close();
