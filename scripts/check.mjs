@@ -33,7 +33,6 @@ const checks = {
     'services',
   ],
   python: ['the Python library has no import cycle', process.env.PYTHON ?? 'python3', 'scripts/python-imports.py'],
-  destruction: ['data is destroyed only in the listed places', process.execPath, 'scripts/destruction.mjs'],
   format: ['code formatting', bin('biome'), 'format', '.'],
   proto: ['proto style, every message and field commented', bin('buf'), 'lint'],
   breaking: [

@@ -32,9 +32,31 @@ const noLocalCopy = forbidSelectors(
   ),
 );
 
+const FILE_MODULE = '/^(node:)?fs(.promises)?$|disk-io(.js)?$/';
+const REMOVAL = '/^(rm|rmdir|unlink|ftruncate)(Sync)?$|^truncateSync$/';
+const USE_REMOVE_PATH = 'Use removePath of @barnabas/common/file-removal, which takes a permit';
+
+/** Closes the ways around a permit that types cannot close. See docs/protocols/destruction.md. */
+const needsPermit = forbidSelectors({
+  [`ImportDeclaration[source.value=${FILE_MODULE}] > :matches([imported.name=${REMOVAL}], [imported.name="truncate"])`]:
+    USE_REMOVE_PATH,
+  [`:matches(MemberExpression[property.name=${REMOVAL}], ObjectPattern > Property[key.name=${REMOVAL}])`]:
+    USE_REMOVE_PATH,
+  // The first is a FileHandle's method.
+  ':matches(CallExpression[arguments.length<2], CallExpression[callee.object.name=/^(fs|promises)$/], CallExpression[callee.object.property.name="promises"])[callee.property.type="Identifier"][callee.property.name="truncate"]':
+    'Truncate data through a store, which takes a permit',
+  'ObjectExpression > Property[key.name="type"] Literal[value="del"]':
+    'Use deletion() of @barnabas/store, which takes a permit',
+  'ImportSpecifier[imported.name=/^(stateStoreFactory|StateStoreFactory|StateStore)$/]':
+    'Use levelStoreFactory: state stores are for the streams library, and take no permit',
+  'TSAsExpression > TSTypeReference[typeName.name=/Permit$|^(Destruction|SetAside)Decision$/]':
+    'Get a permit from a decision of destruction.ts instead of a cast',
+});
+
 export default {
   meta: { name: 'barnabas' },
   rules: {
+    'needs-permit': needsPermit,
     'no-hidden-keys': forbidSelectors({
       'ObjectExpression > SpreadElement > ObjectExpression':
         'Write the keys directly in the object: the compiler does not detect misspelled keys inside a spread',

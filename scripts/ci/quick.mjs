@@ -18,7 +18,6 @@ const CHECKS = {
   format: /./,
   types: /\.(?:ts|mjs)$|tsconfig[\w.]*\.json$|package(?:-lock)?\.json$/,
   links: /./,
-  destruction: /^(?:packages|services)\/.*\.ts$|destruction\.m/,
   imports: /^(?:packages|services)\/.*(?:\.ts|package\.json)$|dependency-cruiser|import-aliases/,
   docs: /^(?:packages|services|proto|k8s|docs\/reference|scripts\/(?:reference|docs|option-list))/,
   commands: /\.md$|^k8s\/|^packages\/tools\/cli\/src\/commands\/|^scripts\/commands/,

@@ -4,6 +4,7 @@
  */
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
+import { DISPOSABLE } from '@barnabas/common';
 import type { RunningNode } from '@barnabas/node';
 import { levelStoreFactory } from '@barnabas/store';
 import { command } from '../support/command.js';
@@ -117,7 +118,7 @@ describe('with two replicas and a restored first leader', () => {
         const checkpoints = await levelStoreFactory.open(
           path.join(nodes.directory('broker-1'), 'broker', 'checkpoints'),
         );
-        await checkpoints.clear({ gte: Buffer.from('log/'), lt: Buffer.from('log0') });
+        await checkpoints.clear({ gte: Buffer.from('log/'), lt: Buffer.from('log0') }, DISPOSABLE.temporary);
         await checkpoints.close();
       };
     }));

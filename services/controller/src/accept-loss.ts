@@ -2,7 +2,7 @@
  * `barnabas storage accept-loss`: a recovery of a sole controller from the intact part of its damaged log. The repair
  * works on a copy, and the damaged log is only renamed.
  */
-import { present } from '@barnabas/common';
+import { DISPOSABLE, present } from '@barnabas/common';
 import { compareImages } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { acceptLoss, isSuperseded } from '@barnabas/raft';
@@ -34,7 +34,7 @@ export async function acceptControllerLoss(options: ControllerLossOptions): Prom
   const hasLog = (await storesNamed(store, directory)).includes(directory);
   const origin = await findDamagedLog(store, directory, hasLog);
   const scratch = `${directory}.repairing`;
-  await store.destroy(scratch);
+  await store.destroy(scratch, DISPOSABLE.temporary);
   try {
     await store.copy(origin, scratch);
     const loss = await repair(store, scratch, origin);
@@ -62,7 +62,7 @@ export async function acceptControllerLoss(options: ControllerLossOptions): Prom
     await writeNewQuorum({ ...plan, store, directory, keepAs, nodeId, endpoint, random });
     return { ...loss, recovery: { plan, keptAs } };
   } finally {
-    await store.destroy(scratch);
+    await store.destroy(scratch, DISPOSABLE.temporary);
   }
 }
 
@@ -89,7 +89,7 @@ async function repair(store: StoreFactory, location: string, origin: string): Pr
     const opened = await store.open(location, { createIfMissing: false });
     try {
       if (await isSuperseded(opened)) throw superseded(origin);
-      return await acceptLoss(opened);
+      return await acceptLoss(opened, DISPOSABLE.temporary);
     } finally {
       await opened.close();
     }
@@ -100,8 +100,8 @@ async function repair(store: StoreFactory, location: string, origin: string): Pr
     if (!(error instanceof StoreError) || error.kind === 'wrong-key') throw error;
   }
   // Opening may have changed the copy, and the salvage corrects flipped bits only in the original files.
-  await store.destroy(location);
+  await store.destroy(location, DISPOSABLE.temporary);
   await store.copy(origin, location);
-  await store.salvage(location, { correctsWrites: true });
+  await store.salvage(location, { permit: DISPOSABLE.temporary, correctsWrites: true });
   return { ...(await truncate()), wasDamaged: true };
 }

@@ -1,4 +1,5 @@
 /** Replaces a stopped controller's metadata log with that of a new quorum (`barnabas storage recover-quorum`). */
+import { DISPOSABLE } from '@barnabas/common';
 import type { Random } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import { formatNewQuorum } from '@barnabas/raft';
@@ -27,7 +28,7 @@ const DRAFT_SUFFIX = '.recovering';
 export async function writeNewQuorum(options: NewQuorumOptions): Promise<Identity> {
   const { store, directory, keepAs, nodeId, endpoint, image, formerControllers = [], random } = options;
   const draft = directory + DRAFT_SUFFIX;
-  await store.destroy(draft);
+  await store.destroy(draft, DISPOSABLE.temporary);
   const opened = await store.open(draft);
   const quorum = { clusterId: image.clusterId, nodeId, endpoint, term: image.term, formerControllers, random };
   const identity = await formatNewQuorum(opened, { ...quorum, snapshot: encodeSnapshot(image) }).finally(() =>

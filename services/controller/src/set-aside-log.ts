@@ -1,4 +1,5 @@
 /** Copies a running controller's metadata log, before a leader overwrites committed entries in it. */
+import { DISPOSABLE } from '@barnabas/common';
 import type { KeyValueStore, StoreFactory } from '@barnabas/store';
 
 const CHUNK_BYTES = 1 << 20;
@@ -11,7 +12,7 @@ export async function setAsideLog(
   nowMs: number,
 ): Promise<string> {
   const draft = `${directory}.copying`;
-  await stores.destroy(draft);
+  await stores.destroy(draft, DISPOSABLE.temporary);
   const copy = await stores.open(draft);
   try {
     for await (const entries of log.read({ chunkBytes: CHUNK_BYTES })) {

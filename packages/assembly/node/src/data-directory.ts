@@ -10,9 +10,10 @@
  * Invariant: once written, a directory's cluster.id and node.id never change. A node with different ids is rejected
  * before it opens anything. A missing cluster.id may be added later.
  */
-import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { CliError } from '@barnabas/common/exit';
+import { DISPOSABLE, removePathSync } from '@barnabas/common/file-removal';
 import { syncPathSync } from '@barnabas/common/file-sync';
 import { writeFailure } from '@barnabas/common/text';
 import { DirectoryInUseError, lockDirectory } from './process-lock.js';
@@ -138,7 +139,7 @@ function readProperties(file: string): Identity | undefined {
 function writeIdentity(root: string, { clusterId, nodeId }: Identity): void {
   const file = propertiesFile(root);
   const draft = `${file}.draft`;
-  rmSync(draft, { force: true });
+  removePathSync(draft, DISPOSABLE.temporary);
   const descriptor = openSync(draft, 'w');
   try {
     const cluster = clusterId === undefined ? '' : `cluster.id=${clusterId}\n`;

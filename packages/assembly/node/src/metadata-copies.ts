@@ -2,10 +2,11 @@
  * The directory in which a node's brokers keep their copies of the metadata: `<data-dir>/metadata-copy`. The copies
  * contain password hashes, so only the owner can read them, and they are encrypted like the node's other data.
  */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, statSync } from 'node:fs';
 import path from 'node:path';
 import type { DestructionRule } from '@barnabas/common';
 import { CliError } from '@barnabas/common/exit';
+import { DISPOSABLE, removePathSync } from '@barnabas/common/file-removal';
 import { syncPath } from '@barnabas/common/file-sync';
 import { decodeImageFile } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
@@ -26,7 +27,7 @@ export function openMetadataCopies(dataDir: string): ObjectStore {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     for (const name of readdirSync(directory).filter((item) => item.startsWith('.'))) {
       const file = path.join(directory, name);
-      if (statSync(file).mtimeMs < Date.now() - LEFTOVER_AGE_MS) rmSync(file, { force: true });
+      if (statSync(file).mtimeMs < Date.now() - LEFTOVER_AGE_MS) removePathSync(file, DISPOSABLE.temporary);
     }
   } catch {
     // The broker reports a directory that it cannot write to, and runs without a copy.

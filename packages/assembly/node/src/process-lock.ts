@@ -5,10 +5,11 @@
  * Because pids are reused, the file also records the owner's start time. The lock exists to give a clear error message:
  * the data is protected by LevelDB's own lock on each database, which the kernel releases when the process exits.
  */
-import { constants, copyFileSync, linkSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { constants, copyFileSync, linkSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { uptime } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { DISPOSABLE, removePathSync } from '@barnabas/common/file-removal';
 
 export interface LockOwner {
   readonly pid: number;
@@ -46,12 +47,13 @@ export function lockDirectory(directory: string): ProcessLock {
       removeStale(file, draft);
     }
   } finally {
-    rmSync(draft, { force: true });
+    removePathSync(draft, DISPOSABLE.temporary);
   }
   return {
     release() {
       const owner = readOwner(file);
-      if (owner?.pid === ownLockOwner.pid && owner.startTime === ownLockOwner.startTime) rmSync(file, { force: true });
+      if (owner?.pid === ownLockOwner.pid && owner.startTime === ownLockOwner.startTime)
+        removePathSync(file, DISPOSABLE.temporary);
     },
   };
 }
@@ -114,7 +116,7 @@ function removeStale(file: string, draft: string): void {
   } catch {
     return;
   }
-  rmSync(`${draft}.stale`, { force: true });
+  removePathSync(`${draft}.stale`, DISPOSABLE.temporary);
 }
 
 function isRunning(owner: LockOwner, file: string): boolean {

@@ -3,9 +3,10 @@
  * because databases write when they are opened and before they can free any space. The brokers' own free-space margin
  * does not help when other programs fill the disk.
  */
-import { rmSync, statfsSync } from 'node:fs';
+import { statfsSync } from 'node:fs';
 import { access, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { DISPOSABLE, removePathSync } from '@barnabas/common/file-removal';
 
 const NAME = 'reserved-room';
 const MAX_RESERVED_BYTES = 8 * 1024 * 1024;
@@ -25,7 +26,7 @@ export function releaseReservedSpace(directories: readonly string[]): readonly s
   return directories.filter((directory) => {
     const reservation = reservationFor(directory);
     if (reservation === undefined || reservation.usableBytes >= reservation.bytes) return false;
-    rmSync(reservation.file, { force: true });
+    removePathSync(reservation.file, DISPOSABLE.temporary);
     return true;
   });
 }
@@ -41,7 +42,7 @@ export async function reserveSpace(directories: readonly string[]): Promise<void
     );
     if (exists) continue;
     await writeFile(reservation.file, Buffer.alloc(reservation.bytes)).catch(() =>
-      rmSync(reservation.file, { force: true }),
+      removePathSync(reservation.file, DISPOSABLE.temporary),
     );
   }
 }

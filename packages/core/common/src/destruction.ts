@@ -1,11 +1,13 @@
 /**
  * The rule for destroying data. A caller describes the data and gives a reason with its evidence. The rule checks that
  * the evidence covers all of the data, and decides. It does no I/O: the caller destroys the data or sets it aside.
+ * Every destructive storage call takes a permit, which only this module can create.
  *
  * Invariant:
  *   DR1  committed data is destroyed only if a user's request or a retention policy covers it, or another copy holds it
  * Protocol: docs/protocols/destruction.md
  */
+import { assert, InvariantError } from './assert.js';
 import type { LogFacts, Logger } from './logger.js';
 import type { Counter, Metrics } from './metrics.js';
 
@@ -54,13 +56,14 @@ export type DestructionReason =
   | { readonly kind: 'never-committed'; readonly committedEndOffset: number }
   | { readonly kind: 'unknown'; readonly detail: string };
 
-declare const decided: unique symbol;
+/** No object literal has the private member, not even one that spreads a permit. */
+declare class Issued {
+  private readonly issued: true;
+}
 
-interface Decision {
+interface Decision extends Issued {
   readonly target: DestructionTarget;
   readonly reason: DestructionReason;
-  /** Only this module can create a decision. */
-  readonly [decided]: true;
 }
 
 /** A function that destroys data takes this as an argument. */
@@ -76,12 +79,44 @@ export interface SetAsideDecision extends Decision {
 
 export type DestructionDecision = DestructionPermit | SetAsideDecision;
 
+/** The reasons for which data needs no decision, because it holds no committed record that could still be read. */
+export type DisposalReason = keyof typeof DISPOSABLE;
+
+export interface DisposalPermit<Reason extends string = DisposalReason> extends Issued {
+  readonly disposable: Reason;
+}
+
+/** For calls that cannot know what they destroy. A call that destroys records takes only a `DestructionPermit`. */
+export type Permit = DestructionPermit | DisposalPermit;
+
+export const DISPOSABLE = {
+  /** Locks, markers, drafts and working copies, whose source still exists. */
+  temporary: { disposable: 'temporary' } as DisposalPermit<'temporary'>,
+  /** Indexes, checkpoints and other data that is rebuilt from what remains. */
+  derived: { disposable: 'derived' } as DisposalPermit<'derived'>,
+  /** Writes that a crash has torn, and damaged bytes, of which a salvage keeps a copy. */
+  unreadable: { disposable: 'unreadable' } as DisposalPermit<'unreadable'>,
+} as const;
+
 /** For pure cores. Their driver passes the result to `DestructionRule.record`. */
 export function decideDestruction(target: DestructionTarget, reason: DestructionReason): DestructionDecision {
   const objection = startOf(target) >= endOf(target) ? undefined : objectionTo(target, reason);
   return objection === undefined
     ? ({ verdict: 'destroy', target, reason } as DestructionPermit)
     : ({ verdict: 'set-aside', target, reason, objection } as SetAsideDecision);
+}
+
+/** For data that the caller has selected by the same evidence, so that an objection is a bug. */
+export function requirePermit(target: DestructionTarget, reason: DestructionReason): DestructionPermit {
+  const decision = decideDestruction(target, reason);
+  if (decision.verdict === 'destroy') return decision;
+  throw new InvariantError(`${target.name} must not be destroyed: ${decision.objection}`);
+}
+
+/** Throws if the permit is for other data. With `endOffset`, it must also reach that far. */
+export function checkPermit({ target }: DestructionPermit, id: string, endOffset = 0): void {
+  const isCovered = covers({ id: target.id, endOffset: target.endOffset }, { id, endOffset });
+  assert(isCovered, 'a permit must cover the data that is destroyed', { permit: target.name, id, endOffset });
 }
 
 /** Each comparison is written so that NaN raises an objection. */
@@ -156,8 +191,12 @@ export class DestructionRule {
     return decision;
   }
 
-  /** Call it once the data is safe at `location`. */
-  reportSetAside({ target, objection }: SetAsideDecision, location: string, action: string = INSPECT): void {
+  /** Call it once the data is safe at `location`. Returns the permit to destroy the original. */
+  reportSetAside(
+    { target, objection }: SetAsideDecision,
+    location: string,
+    action: string = INSPECT,
+  ): DestructionPermit {
     const { kind, name, startOffset, endOffset } = target;
     this.#setAside?.add(1, { kind });
     this.#logger.warn('Set data aside instead of destroying it, because it may be the last copy', {
@@ -168,6 +207,8 @@ export class DestructionRule {
       location,
       action,
     });
+    const reason: DestructionReason = { kind: 'held-elsewhere', copies: [{ ...target, holder: location }] };
+    return { verdict: 'destroy', target, reason } as DestructionPermit;
   }
 }
 

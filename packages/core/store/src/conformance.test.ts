@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DISPOSABLE } from '@barnabas/common';
 import * as fc from 'fast-check';
 import { EncryptedStores, levelStoreFactory, MasterKeys, MemoryStoreFactory, StoreError } from './index.js';
 import type { Entry, KeyValueStore, ReadOptions, StoreFactory, StoreOperation } from './index.js';
@@ -129,7 +130,7 @@ describe.each<[string, () => StoreFactory]>([
     await store.compactRange({});
     const before = await factory.sizeOf(at('a'));
     expect(before).toBeGreaterThan(250_000);
-    await store.clear({ lt: Buffer.from('k1200') });
+    await store.clear({ lt: Buffer.from('k1200') }, DISPOSABLE.temporary);
     await store.compactRange({ lt: Buffer.from('k1200') });
     expect(await all(store, { limit: 1 })).toEqual([`k1200=${value}`]);
     expect(await factory.sizeOf(at('a'))).toBeLessThan(before / 2);
@@ -153,13 +154,13 @@ describe.each<[string, () => StoreFactory]>([
     expect(await kindOf(store.readChunk({ chunkBytes: 1 }))).toBe('closed');
     expect(await kindOf(all(store))).toBe('closed');
     expect(await kindOf(store.sync())).toBe('closed');
-    expect(await kindOf(store.clear({}))).toBe('closed');
+    expect(await kindOf(store.clear({}, DISPOSABLE.temporary))).toBe('closed');
     expect(await kindOf(store.compactRange({}))).toBe('closed');
   });
 
   it('rejects opening a store twice, opening a missing store, and destroying an open store', async () => {
     expect(await kindOf(factory.open(at('a')))).toBe('locked');
-    expect(await kindOf(factory.destroy(at('a')))).toBe('locked');
+    expect(await kindOf(factory.destroy(at('a'), DISPOSABLE.temporary))).toBe('locked');
     expect(await kindOf(factory.open(at('missing'), { createIfMissing: false }))).toBe('not-found');
     expect(await kindOf(factory.openReadOnly(at('missing')))).toBe('not-found');
   });
@@ -170,8 +171,8 @@ describe.each<[string, () => StoreFactory]>([
     await other.close();
     expect(await factory.list(root)).toEqual(['a', 'b']);
     expect(await factory.list(at('nowhere'))).toEqual([]);
-    await factory.destroy(at('b'));
-    await factory.destroy(at('b'));
+    await factory.destroy(at('b'), DISPOSABLE.temporary);
+    await factory.destroy(at('b'), DISPOSABLE.temporary);
     await store.close();
     await factory.rename(at('a'), at('c'));
     expect(await factory.list(root)).toEqual(['c']);
@@ -189,7 +190,7 @@ describe.each<[string, () => StoreFactory]>([
     expect(await factory.copy(at('a'), at('copy'))).toBeGreaterThan(0);
     expect(await factory.sizeOf(at('copy'))).toBeGreaterThan(90_000);
     expect(await factory.sizeOf(at('missing'))).toBe(0);
-    await factory.destroy(at('a'));
+    await factory.destroy(at('a'), DISPOSABLE.temporary);
     store = await factory.open(at('copy'), { createIfMissing: false });
     const rest = Array.from({ length: 98 }, (_, index) => `k${1002 + index}=${value}`);
     expect(await all(store)).toEqual(['k1000=new', ...rest]);
@@ -217,7 +218,7 @@ describe.each<[string, () => StoreFactory]>([
     );
     await fc.assert(
       fc.asyncProperty(fc.array(operation, { maxLength: 12 }), async (operations) => {
-        await store.clear({});
+        await store.clear({}, DISPOSABLE.temporary);
         const model = new Map<string, string>();
         for (const step of operations) {
           if (step.do === 'put') {
@@ -227,7 +228,7 @@ describe.each<[string, () => StoreFactory]>([
             await store.write([del(step.key)], { sync: true });
             model.delete(step.key);
           } else if (step.do === 'clear') {
-            await store.clear({ gte: Buffer.from(step.from), lt: Buffer.from(step.to) });
+            await store.clear({ gte: Buffer.from(step.from), lt: Buffer.from(step.to) }, DISPOSABLE.temporary);
             for (const known of [...model.keys()]) if (known >= step.from && known < step.to) model.delete(known);
           } else if (step.do === 'sync') {
             await store.sync();

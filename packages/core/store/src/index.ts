@@ -6,7 +6,7 @@ export { useOwnCompactionThread } from './layers/4-leveldb/compaction-threads.js
 export { FailureLatch } from './failure-latch.js';
 export { quarantinedFileCount } from './files/quarantine-files.js';
 export { makeDirectory } from './files/make-directory.js';
-export { levelStoreFactory } from './layers/4-leveldb/level-store-factory.js';
+export { levelStoreFactory, stateStoreFactory } from './layers/4-leveldb/level-store-factory.js';
 export { findJournal, withJournal } from './layers/2-journal/find-journal.js';
 export type { LedgerEntries, LedgerStore } from './layers/2-journal/journal-ledger.js';
 export type { FoundJournal, JournalReport } from './layers/2-journal/find-journal.js';
@@ -28,4 +28,4 @@ export * from './objects/types.js';
 export { checkDatabaseFiles } from './layers/4-leveldb/corruption-check.js';
 export type { CheckedFile } from './layers/4-leveldb/corruption-check.js';
 
-export { copyOf } from './operations.js';
+export { copyOf, deletion } from './operations.js';

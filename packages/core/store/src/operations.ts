@@ -1,4 +1,5 @@
 /** Helpers for write operations, shared by several stores. */
+import type { Permit } from '@barnabas/common';
 import type { StoreOperation } from './types.js';
 
 export function copyOf(operation: StoreOperation): StoreOperation {
@@ -13,4 +14,9 @@ export function sizeOf(operations: readonly StoreOperation[]): number {
     bytes += operation.key.length + (operation.type === 'put' ? operation.value.length : 0);
   }
   return bytes;
+}
+
+/** The operation that deletes a key. The linter lets servers create one only here. */
+export function deletion(key: Uint8Array, _permit: Permit): StoreOperation {
+  return { type: 'del', key };
 }

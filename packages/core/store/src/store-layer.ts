@@ -1,4 +1,5 @@
 /** The factory of a layer (see layers/). It passes every call that the layer does not override to the layer below. */
+import type { Permit } from '@barnabas/common';
 import type { DiskSpace, KeyValueStore, OpenOptions, SalvageOptions, StoreFactory } from './types.js';
 
 export class StoreLayer<Below extends StoreFactory = StoreFactory> implements StoreFactory {
@@ -12,11 +13,11 @@ export class StoreLayer<Below extends StoreFactory = StoreFactory> implements St
     return this.below.openReadOnly(location);
   }
 
-  destroy(location: string): Promise<void> {
-    return this.below.destroy(location);
+  destroy(location: string, permit: Permit): Promise<void> {
+    return this.below.destroy(location, permit);
   }
 
-  salvage(location: string, options?: SalvageOptions): Promise<void> {
+  salvage(location: string, options: SalvageOptions): Promise<void> {
     return this.below.salvage(location, options);
   }
 

@@ -14,7 +14,10 @@
  *   KV6  after a write or sync has failed, every later write and sync fails until the store is reopened. Unsynced
  *        writes may then be missing, as after a power loss (failure-latch.ts);
  *   KV7  a read that cannot access part of its range fails; it never skips entries.
+ *
+ * Destructive calls take a permit (docs/protocols/destruction.md). Only the compiler checks it, because keys are opaque.
  */
+import type { Permit } from '@barnabas/common';
 
 export type StoreOperation =
   | {
@@ -90,7 +93,7 @@ export interface KeyValueStore {
   /** Syncs everything written so far to disk. */
   sync(): Promise<void>;
   /** Deletes a range from its lowest key up; neither atomic nor synced. */
-  clear(range: KeyRange): Promise<void>;
+  clear(range: KeyRange, permit: Permit): Promise<void>;
   /** Purges the range's previously deleted or overwritten values from disk, which frees their space. */
   compactRange(range: KeyRange): Promise<void>;
   /** Waits for calls in flight, then closes the store. Idempotent. */
@@ -120,6 +123,7 @@ export interface OpenOptions {
 }
 
 export interface SalvageOptions {
+  readonly permit: Permit;
   /** Corrects a flipped bit in a recent write, by its checksum. Otherwise the operation that holds the bit is dropped. */
   readonly correctsWrites?: boolean;
   /** Drops every entry in a damaged block of a table, for an owner that can get them elsewhere. */
@@ -135,12 +139,12 @@ export interface StoreFactory {
   /** Opens a private snapshot of the store. The original is not modified, and may be locked. */
   openReadOnly(location: string): Promise<KeyValueStore>;
   /** Removes the store, which must be closed. Removing a missing store has no effect. */
-  destroy(location: string): Promise<void>;
+  destroy(location: string, permit: Permit): Promise<void>;
   /**
    * Repairs a closed, corrupt store so that it opens with all its intact data. Call it only after the owner has
    * accepted the loss.
    */
-  salvage(location: string, options?: SalvageOptions): Promise<void>;
+  salvage(location: string, options: SalvageOptions): Promise<void>;
   /** Names of the stores directly within a directory, sorted; none if the directory is missing. */
   list(directory: string): Promise<string[]>;
   /** Moves a closed store within its directory, durably. */
@@ -159,12 +163,14 @@ export interface StoreFactory {
 
 /** A factory for state that is rebuilt instead of repaired. Applications of the streams library may supply one. */
 export interface StateStoreFactory extends Omit<StoreFactory, 'salvage'> {
+  destroy(location: string): Promise<void>;
   open(location: string, options?: OpenOptions): Promise<StateStore>;
   openReadOnly(location: string): Promise<StateStore>;
 }
 
-/** A database without layers above it. */
+/** A database without layers above it. Its state is rebuilt from a topic, so deleting it takes no permit. */
 export interface StateStore extends KeyValueStore {
+  clear(range: KeyRange): Promise<void>;
   /** A blocking `get`, for single reads that a synchronous computation needs. */
   getSync(key: Uint8Array): Buffer | undefined;
   /** The approximate disk usage of the range, which may exclude data still in the write buffer. */

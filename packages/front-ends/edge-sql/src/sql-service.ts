@@ -3,11 +3,11 @@
  * @barnabas/sql; this file connects it to callers, ACLs and the node's own clients.
  */
 import { randomBytes } from 'node:crypto';
-import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
+import { DISPOSABLE, removePath } from '@barnabas/common/file-removal';
 import { BarnabasError, stringifyJson, toBarnabasError, v1 } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { CallContext, FaultListener, ResponseStream, ServerEnvironment, ServiceRegistration } from '@barnabas/rpc';
@@ -230,7 +230,7 @@ export class SqlSite {
     await running?.engine.close(graceMs);
     await running?.client.close(0);
     running?.localServer.close();
-    await rm(this.#temporary, { recursive: true, force: true });
+    await removePath(this.#temporary, DISPOSABLE.temporary);
   }
 }
 

@@ -7,7 +7,7 @@ export { BYTES_PER_KEY, KeyMap } from './compaction/key-map.js';
 export type * from './compaction/types.js';
 export type * from './key-index/types.js';
 export * from './log-config.js';
-export { destructionTarget } from './log-destruction.js';
+export { destructionTarget, requestedBelow } from './log-destruction.js';
 export { reserveOf } from './directories/copy-space.js';
 export { isDatabaseOfLog, logCopyOf } from './directories/log-directory.js';
 export type { LogCopy } from './directories/log-directory.js';

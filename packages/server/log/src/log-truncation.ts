@@ -1,5 +1,6 @@
 /** Truncates an open log, or empties it and starts it at another offset. */
 import { assert, formatPartition } from '@barnabas/common';
+import type { DestructionPermit } from '@barnabas/common';
 import { recover } from './recovery/recovery.js';
 import { runsFrom } from './recovery/truncated-batches.js';
 import { batchStart } from './read/stored-batches.js';
@@ -9,23 +10,28 @@ import type { CopySource } from './types.js';
 import type { LogStorage } from './storage/log-storage.js';
 import type { LogParts } from './log-parts.js';
 
-export function truncateTo(log: LogParts, offset: number): Promise<void> {
-  if (offset < log.state.logStartOffset) return truncateFullyAndStartAt(log, offset);
+export function truncateTo(log: LogParts, offset: number, permit: DestructionPermit): Promise<void> {
+  if (offset < log.state.logStartOffset) return truncateFullyAndStartAt(log, offset, permit);
   if (offset >= log.state.logEndOffset) return Promise.resolve();
   return modifyAndRecover(log, async (storage) => {
     const from = await truncateAt(log, storage, offset);
     await log.compaction.truncating(from);
     await log.keys.current?.hold(from);
     // If the batch starts below the log start, the log becomes empty and keeps its start offset.
-    if (from < log.state.logStartOffset) await storage.restartAt(log.state.logStartOffset);
-    else await storage.truncate(from);
+    if (from < log.state.logStartOffset) await storage.restartAt(log.state.logStartOffset, permit);
+    else await storage.truncate(from, permit);
     // Truncation within the active segment is the usual case after a failover. It must be fast and frees little
     // space.
     if (from < log.state.segments.active.baseOffset) await storage.reclaim({ from: Math.max(0, from - 1) });
   });
 }
 
-export async function truncateFullyAndStartAt(log: LogParts, offset: number, source?: CopySource): Promise<void> {
+export async function truncateFullyAndStartAt(
+  log: LogParts,
+  offset: number,
+  permit: DestructionPermit,
+  source?: CopySource,
+): Promise<void> {
   const offered = source?.remotePart && decodeRemotePart(source.remotePart);
   const part = offered !== undefined && (await canAdopt(log, offered)) ? offered : undefined;
   const baseOffset = offered?.segments[0]?.baseOffset ?? offset;
@@ -40,7 +46,7 @@ export async function truncateFullyAndStartAt(log: LogParts, offset: number, sou
       const hadBatches = log.state.segments.sizeInBytes > 0;
       await log.compaction.truncating(0);
       await log.keys.current?.hold(0);
-      await storage.restartAt(baseOffset);
+      await storage.restartAt(baseOffset, permit);
       if (hadBatches) await storage.reclaim({});
       await log.compaction.copiesLogCompactedTo(source?.compactedTo ?? 0);
       if (part !== undefined) await log.tier.adopt(part);

@@ -11,7 +11,7 @@ import { levelStoreFactory } from '@barnabas/store';
 import * as fc from 'fast-check';
 import { UNLIMITED } from './index.js';
 import type { LogConfig, PartitionLog } from './index.js';
-import { readAll, World } from './test-support.js';
+import { permitFor, readAll, World } from './test-support.js';
 import type { WorldOptions } from './test-support.js';
 
 type Step =
@@ -200,14 +200,14 @@ class ModelRun {
 
   async #truncate(to: number): Promise<void> {
     await this.log.whenStable();
-    await this.log.truncateTo(to);
+    await this.log.truncateTo(to, permitFor(this.log));
     if (to < this.model.logStartOffset) return this.#restarted(to);
     this.model.truncateTo(to);
     if (this.model.logEndOffset < this.model.logStartOffset) this.#restarted(this.model.logStartOffset);
   }
 
   async #restart(at: number): Promise<void> {
-    await this.log.truncateFullyAndStartAt(at);
+    await this.log.truncateFullyAndStartAt(at, permitFor(this.log));
     this.#restarted(at);
   }
 
@@ -221,13 +221,15 @@ class ModelRun {
   async #deleteRecords(before: number): Promise<void> {
     const { model } = this;
     if (before > model.logEndOffset) {
-      await expect(this.log.deleteRecordsBefore(before)).rejects.toMatchObject({ errorName: 'OFFSET_OUT_OF_RANGE' });
+      await expect(this.log.deleteRecordsBefore(before, permitFor(this.log))).rejects.toMatchObject({
+        errorName: 'OFFSET_OUT_OF_RANGE',
+      });
       return;
     }
     await this.log.whenStable();
     await this.log.flush();
     model.stableTo = model.logEndOffset;
-    await this.log.deleteRecordsBefore(before);
+    await this.log.deleteRecordsBefore(before, permitFor(this.log));
     model.logStartOffset = Math.max(model.logStartOffset, before);
   }
 

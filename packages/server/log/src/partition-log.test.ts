@@ -2,7 +2,8 @@
 import { DEFAULT_LOG_CONFIG, UNLIMITED } from './index.js';
 import type { PartitionLog } from './index.js';
 import { rollingConfig } from './log-config.js';
-import { readAll, turn, World } from './test-support.js';
+import { requestedBelow } from './log-destruction.js';
+import { permitFor, readAll, turn, World } from './test-support.js';
 
 let world: World;
 beforeEach(() => {
@@ -14,7 +15,7 @@ describe('truncation', () => {
     const log = await world.open({ flushMessages: UNLIMITED, flushMs: 100 });
     for (const value of ['a', 'b', 'c']) await world.append(log, [value]).stable;
     const release = world.store().stallWrites();
-    const truncated = log.truncateTo(1);
+    const truncated = log.truncateTo(1, permitFor(log));
     await turn();
     // Let the truncation reach the disk, and stall any flush that starts now.
     release();
@@ -37,7 +38,7 @@ describe('truncation', () => {
     for (let index = 0; index < 20; index++) world.append(log, [`${index}a`, `${index}b`], { leaderEpoch: index >> 2 });
     await log.whenStable();
     const size = log.sizeInBytes;
-    await log.truncateTo(17);
+    await log.truncateTo(17, permitFor(log));
     expect([log.logEndOffset, log.stableEndOffset, log.latestEpoch]).toEqual([16, 16, 1]);
     expect(log.sizeInBytes).toBeLessThan(size / 2);
     expect(log.endOffsetForEpoch(3)).toEqual({ leaderEpoch: 1, endOffset: 16 });
@@ -51,8 +52,8 @@ describe('truncation', () => {
   it('does nothing when truncating at or above the log end offset', async () => {
     const log = await world.open();
     await world.append(log, ['a', 'b']).stable;
-    await log.truncateTo(2);
-    await log.truncateTo(100);
+    await log.truncateTo(2, permitFor(log));
+    await log.truncateTo(100, permitFor(log));
     expect(log.logEndOffset).toBe(2);
   });
 
@@ -60,7 +61,7 @@ describe('truncation', () => {
     let log = await world.open();
     await world.append(log, ['a', 'b'], { leaderEpoch: 3 }).stable;
     for (const offset of [1000, 7, 0]) {
-      await log.truncateFullyAndStartAt(offset);
+      await log.truncateFullyAndStartAt(offset, permitFor(log));
       expect([log.logStartOffset, log.logEndOffset, log.latestEpoch, log.sizeInBytes]).toEqual([offset, offset, -1, 0]);
       world.crash();
       log = await world.open();
@@ -75,7 +76,7 @@ describe('truncation', () => {
     await world.append(log, ['a', 'b']).stable;
     await world.append(log, ['c']).stable;
     log.noteHighWatermark(3);
-    await log.truncateTo(2);
+    await log.truncateTo(2, permitFor(log));
     expect(log.highWatermark).toBe(2);
     expect(() => log.noteHighWatermark(3)).toThrow('must not exceed the log end');
   });
@@ -187,7 +188,7 @@ describe('retention', () => {
     const log = await world.open();
     await fill(log, 10);
     expect(log.sizeInBytes).toBeGreaterThan(0);
-    await log.deleteRecordsBefore(10);
+    await log.deleteRecordsBefore(10, permitFor(log));
     expect(log.sizeInBytes).toBe(0);
     expect(world.append(log, ['next']).baseOffset).toBe(10);
   });
@@ -195,15 +196,17 @@ describe('retention', () => {
   it('deleting records durably advances the log start offset, and never lowers it', async () => {
     let log = await world.open({ segmentBytes: 300 });
     await fill(log, 10);
-    await log.deleteRecordsBefore(4);
-    await log.deleteRecordsBefore(3);
+    await log.deleteRecordsBefore(4, permitFor(log));
+    await log.deleteRecordsBefore(3, permitFor(log));
     expect(log.logStartOffset).toBe(4);
-    await expect(log.deleteRecordsBefore(11)).rejects.toMatchObject({ errorName: 'OFFSET_OUT_OF_RANGE' });
+    await expect(log.deleteRecordsBefore(11, permitFor(log))).rejects.toMatchObject({
+      errorName: 'OFFSET_OUT_OF_RANGE',
+    });
     world.crash();
     log = await world.open();
     expect(log.logStartOffset).toBe(4);
     expect(await readAll(log)).toHaveLength(6);
-    await log.deleteRecordsBefore(10);
+    await log.deleteRecordsBefore(10, permitFor(log));
     expect(await readAll(log)).toEqual([]);
     expect(world.append(log, ['next']).baseOffset).toBe(10);
   });
@@ -215,7 +218,7 @@ describe('retention', () => {
     // The write that would close the segment never completes.
     jest.spyOn(world.store(), 'write').mockImplementationOnce(() => new Promise(() => {}));
     world.append(log, ['x'.repeat(300)]);
-    void log.deleteRecordsBefore(3).catch(() => {});
+    void log.deleteRecordsBefore(3, permitFor(log)).catch(() => {});
     for (let count = 0; count < 10; count++) await turn();
     // Every deletion that has started survives the crash.
     world.crash({ random: { below: (bound) => bound - 1, float: () => 0 } });
@@ -231,7 +234,7 @@ describe('retention', () => {
     const { size } = written;
     const release = world.store(`${world.directory}/checkpoints`).stallWrites();
     const retention = log.applyRetention({ now: world.time.now(), highWatermark: 40 });
-    const deletion = log.deleteRecordsBefore(30);
+    const deletion = log.deleteRecordsBefore(30, permitFor(log));
     await turn();
     expect(written.size).toBe(size);
     release();
@@ -243,9 +246,9 @@ describe('retention', () => {
     const log = await world.open();
     await fill(log, 10);
     const release = world.store(`${world.directory}/checkpoints`).stallWrites();
-    const more = log.deleteRecordsBefore(5);
+    const more = log.deleteRecordsBefore(5, permitFor(log));
     let isDone = false;
-    const less = log.deleteRecordsBefore(3).then(() => {
+    const less = log.deleteRecordsBefore(3, permitFor(log)).then(() => {
       isDone = true;
     });
     await turn();
@@ -255,4 +258,18 @@ describe('retention', () => {
     world.crash();
     expect((await world.open()).logStartOffset).toBe(5);
   });
+});
+
+test('a permit for another partition, or for fewer records, destroys nothing', async () => {
+  const log = await world.open();
+  await world.append(log, ['a', 'b']).stable;
+  const [foreign, short] = [
+    permitFor({ topic: 'other', topicId: 'other', partition: 0 }),
+    requestedBelow(log, 'DeleteRecords', 1),
+  ];
+  const error = 'a permit must cover the data';
+  await expect(log.deleteRecordsBefore(2, short)).rejects.toThrow(error);
+  await expect((await world.manager()).deleteLog(log.topicId, log.partition, { permit: short })).rejects.toThrow(error);
+  expect(await readAll(log)).toEqual(['a', 'b']);
+  await expect(log.truncateTo(0, foreign)).rejects.toThrow(error);
 });

@@ -11,7 +11,8 @@
  * Invariants: L1 to L8 of docs/protocols/partition-log.md. Structural changes (truncation, retention, closing and
  * verification) run one at a time. Appends and reads do not wait for them.
  */
-import { assert } from '@barnabas/common';
+import { assert, checkPermit, partitionDataId } from '@barnabas/common';
+import type { DestructionPermit } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { NewSeal } from '@barnabas/store';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction/types.js';
@@ -277,12 +278,12 @@ export class StoredPartitionLog implements PartitionLog {
     return this.#parts.keys.require().read(request);
   }
 
-  truncateTo(offset: number): Promise<void> {
-    return truncateTo(this.#parts, offset);
+  truncateTo(offset: number, permit: DestructionPermit): Promise<void> {
+    return truncateTo(this.#parts, offset, permit);
   }
 
-  truncateFullyAndStartAt(offset: number, source?: CopySource): Promise<void> {
-    return truncateFullyAndStartAt(this.#parts, offset, source);
+  truncateFullyAndStartAt(offset: number, permit: DestructionPermit, source?: CopySource): Promise<void> {
+    return truncateFullyAndStartAt(this.#parts, offset, permit, source);
   }
 
   delayedRecordsBelow(offset: number, now: number): Promise<number> {
@@ -290,9 +291,10 @@ export class StoredPartitionLog implements PartitionLog {
     return this.#parts.delayed.countBelow(Math.min(offset, this.logEndOffset), now);
   }
 
-  async deleteRecordsBefore(offset: number): Promise<void> {
+  async deleteRecordsBefore(offset: number, permit: DestructionPermit): Promise<void> {
     this.#parts.health.checkUsable();
     if (offset < 0 || offset > this.logEndOffset) throw this.#parts.reader.outOfRange(offset);
+    checkPermit(permit, partitionDataId(this), offset);
     await this.#parts.start.raiseTo(offset);
     this.#parts.keys.current?.logStartMoved();
   }

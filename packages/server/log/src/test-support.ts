@@ -1,6 +1,6 @@
 /** Builders and a test environment for this package. Not exported. */
 import { MemoryBudget, noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
-import type { Logger } from '@barnabas/common';
+import type { DestructionPermit, Logger } from '@barnabas/common';
 import { BatchBuilder, buildTransactionMarker, decodeRecords } from '@barnabas/protocol';
 import type {
   BarnabasError,
@@ -11,7 +11,7 @@ import type {
 } from '@barnabas/protocol';
 import { MemoryStoreFactory, StoreError } from '@barnabas/store';
 import type { MemoryStore, ObjectStore, Disk } from '@barnabas/store';
-import { DEFAULT_LOG_CONFIG, openLogManager, RemoteStore } from './index.js';
+import { DEFAULT_LOG_CONFIG, openLogManager, RemoteStore, requestedBelow } from './index.js';
 import type { LogConfig, LogLimits, LogManager, LogManagerOptions, PartitionLog, TopicPartition } from './index.js';
 import type { Slicing } from './read/sliced-decoding.js';
 
@@ -19,6 +19,9 @@ export const TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAA';
 export const ORDERS: TopicPartition = { topic: 'orders', topicId: TOPIC_ID, partition: 3 };
 export const DIRECTORY = '/logs';
 export const ORDERS_LOCATION = `${DIRECTORY}/orders-3.${TOPIC_ID}`;
+
+/** Permits the destruction of any of a partition's records. */
+export const permitFor = (log: TopicPartition): DestructionPermit => requestedBelow(log, 'DeleteRecords', Infinity);
 
 export interface BatchOptions extends Partial<BatchFields> {
   readonly compression?: CompressionType;

@@ -239,13 +239,13 @@ export interface PartitionLog extends TopicPartition {
   readKey(request: KeyReadRequest): Promise<KeyReadResult>;
 
   /** Followers only: removes everything from the offset on, including the whole batch that contains it. */
-  truncateTo(offset: number): Promise<void>;
+  truncateTo(offset: number, permit: DestructionPermit): Promise<void>;
   /** Followers only: drops everything; the log is then empty and starts at the offset. */
-  truncateFullyAndStartAt(offset: number, source?: CopySource): Promise<void>;
+  truncateFullyAndStartAt(offset: number, permit: DestructionPermit, source?: CopySource): Promise<void>;
   /** Counts the delayed records below the offset that are not yet due. If deleted, they would never be delivered. */
   delayedRecordsBelow(offset: number, now: number): Promise<number>;
   /** Moves the log start offset up, durably. Never beyond the log end offset. */
-  deleteRecordsBefore(offset: number): Promise<void>;
+  deleteRecordsBefore(offset: number, permit: DestructionPermit): Promise<void>;
   /** Deletes old segments by time, size and log start offset, below the high watermark. */
   applyRetention(input: RetentionInput): Promise<RetentionResult>;
   /** Closes the active segment if segment.ms, max.compaction.lag.ms or retention requires it. */
@@ -420,19 +420,24 @@ export interface OpenLogOptions {
   readonly leaderEpoch?: number;
 }
 
-export interface DeleteLogOptions {
-  /** Keeps the files as a stray log for this long, and restores them if the partition is opened in that time. */
-  readonly keepMs?: number;
-  /** Asked once, a minute later. If the reason justifies it, the stray log is removed before `keepMs` has passed. */
-  readonly laterReason?: (() => DestructionReason) | undefined;
-  /**
-   * The log is damaged, and is about to be copied from its leader. Its files are moved aside until
-   * `releaseDamagedCopies`. A log that only lacks its latest records is kept instead.
-   */
-  readonly isDamaged?: boolean;
-  /** The reason to destroy a damaged log that does not fit beside its replacement. If it fails, the call rejects. */
-  readonly reasonIfFull?: DestructionReason;
-}
+/** Only a permit destroys the log at once. The other forms keep its files until a later decision. */
+export type DeleteLogOptions =
+  | { readonly permit: DestructionPermit }
+  | {
+      /** Keeps the files as a stray log for this long, and restores them if the partition is opened in that time. */
+      readonly keepMs: number;
+      /** Asked once, a minute later. If the reason justifies it, the stray log is removed before `keepMs` has passed. */
+      readonly laterReason?: (() => DestructionReason) | undefined;
+    }
+  | {
+      /**
+       * The log is damaged, and is about to be copied from its leader. Its files are moved aside until
+       * `releaseDamagedCopies`. A log that only lacks its latest records is kept instead.
+       */
+      readonly isDamaged: true;
+      /** The reason to destroy a damaged log that does not fit beside its replacement. If it fails, the call rejects. */
+      readonly reasonIfFull?: DestructionReason;
+    };
 
 /** All logs of one broker. They share the directory lock, the limit on open databases and the tail cache. */
 export interface LogManager {
@@ -450,8 +455,8 @@ export interface LogManager {
   logs(): readonly PartitionLog[];
   /** Flushes the log, stores its checkpoint and forgets it; the files stay. */
   closeLog(topicId: string, partition: number): Promise<void>;
-  /** Removes the log immediately. By default its files are deleted after `fileDeleteDelayMs`. */
-  deleteLog(topicId: string, partition: number, options?: DeleteLogOptions): Promise<void>;
+  /** Removes the log immediately. With a permit, its files are deleted after `fileDeleteDelayMs`. */
+  deleteLog(topicId: string, partition: number, options: DeleteLogOptions): Promise<void>;
   /**
    * Durably copies an open log's local records from `fromOffset` on to a directory that is kept indefinitely, and
    * returns its location. With `keepMs`, the copy expires instead. Nothing may be appended meanwhile.

@@ -8,7 +8,7 @@
  */
 import { DestructionRule, expiryNow } from '@barnabas/common';
 import type { DestructionPermit, DestructionReason, Metrics, SetAsideDecision } from '@barnabas/common';
-import { destructionTarget } from '@barnabas/log';
+import { destructionTarget, requestedBelow } from '@barnabas/log';
 import type { LogTier, PartitionLog, RemoteStore, TopicPartition } from '@barnabas/log';
 import type { ImageChanges } from '@barnabas/metadata';
 import type { ReplicaPartition } from '../runtime/replica-driver.js';
@@ -197,7 +197,7 @@ export class Tiering {
     const followers = [...(partition.leading?.followers() ?? [])].map(({ logStartOffset }) => logStartOffset);
     const start = Math.max(tier.localStartOffset, Math.min(partition.highWatermark, Math.max(...followers)));
     if (start > log.logStartOffset) {
-      await log.deleteRecordsBefore(start);
+      await log.deleteRecordsBefore(start, requestedBelow(log, 'remote.log.delete.on.disable', start));
       this.options.logs.reportLogStart(partition, log);
     }
     if (!partition.isLeader || this.#withoutObjects.has(partition)) return;

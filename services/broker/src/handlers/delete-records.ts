@@ -9,6 +9,7 @@
  */
 import { InvariantError, deferred } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
+import { requestedBelow } from '@barnabas/log';
 import { isInternalTopic } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -51,7 +52,7 @@ async function deletePartitionRecords(
     const before = checkedOffset(beforeOffset, replica);
     const waitingRecords = (await log.delayedRecordsBelow(before, clock.now())) || undefined;
     const unchanged = before <= log.logStartOffset || undefined;
-    await log.deleteRecordsBefore(before);
+    await log.deleteRecordsBefore(before, requestedBelow(log, 'DeleteRecords', before));
     driver.logStartMoved(replica, log.logStartOffset);
     await whenDeletedEverywhere(replica, before, access);
     return { topic, partition, logStartOffset: log.logStartOffset, error: undefined, waitingRecords, unchanged };

@@ -1,3 +1,4 @@
+import { requestedBelow } from '@barnabas/log';
 import { internal, v1 } from '@barnabas/protocol';
 import { until } from '../../../../test/support/until.js';
 import { errorCodeOf, produceRequest, recordsEntry } from '../test-kit/requests.js';
@@ -76,7 +77,8 @@ describe('ListOffsets', () => {
   it('ListOffsets returns the new log start while a deletion is still in progress', async () => {
     await produce([100, 300, 200]);
     // The replica is notified only after this call.
-    await broker.logs?.logs()[0]?.deleteRecordsBefore(2);
+    const log = broker.logs?.logs()[0];
+    await log?.deleteRecordsBefore(2, requestedBelow(log, 'DeleteRecords', 2));
     expect(await find({ $case: 'earliest', earliest: true })).toMatchObject({ offset: 2 });
   });
 

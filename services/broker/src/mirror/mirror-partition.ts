@@ -19,6 +19,7 @@ import { InvariantError, growingPauseMs } from '@barnabas/common';
 import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
 import { removedTransactions, resolveLineage, transactionsAtGap } from '@barnabas/client/internals';
 import type { FetchSubscription, FetchedData, TopicMetadata } from '@barnabas/client/internals';
+import { requestedBelow } from '@barnabas/log';
 import type { PartitionLog } from '@barnabas/log';
 import { followsSourceStart, recordsLineage } from '@barnabas/metadata';
 import type { MetadataImage, MirrorPartitionImage, MirrorTopicImage, SourceEpochImage } from '@barnabas/metadata';
@@ -447,7 +448,7 @@ export class MirrorPartition {
     if (this.#isMovingStart || to <= log.logStartOffset) return;
     this.#isMovingStart = true;
     log
-      .deleteRecordsBefore(to)
+      .deleteRecordsBefore(to, requestedBelow(log, "the source's log start offset", this.#sourceStartOffset))
       .then(() => driver.logStartMoved(partition, log.logStartOffset))
       .catch((error: unknown) => {
         if (error instanceof InvariantError) onFault(error);

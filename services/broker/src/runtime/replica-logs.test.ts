@@ -32,7 +32,9 @@ test.each([
   replicas.open(partition);
   replicas.truncate(partition, to, leader as unknown as LeaderLog);
   await replicas.settled();
-  expect(truncateTo.mock.calls).toEqual(truncates ? [[to]] : []);
+  expect(truncateTo.mock.calls).toEqual(
+    truncates ? [[to, expect.objectContaining({ reason: { kind: 'never-committed', committedEndOffset: to } })]] : [],
+  );
   expect(warn).toHaveBeenCalledTimes(truncates ? 1 : 0);
   expect(onFailed.mock.calls).toEqual(truncates ? [] : [[partition, error]]);
 });

@@ -5,8 +5,8 @@
  * The core decides what to do, and this class reports the results back.
  */
 import { InvariantError, deferred, present } from '@barnabas/common';
-import type { Deferred, Logger, Timers } from '@barnabas/common';
-import { destructionTarget } from '@barnabas/log';
+import type { Deferred, DestructionPermit, Logger, Timers } from '@barnabas/common';
+import { destructionTarget, requestedBelow } from '@barnabas/log';
 import type { CopySource, LogManager, LogSummary, PartitionLog } from '@barnabas/log';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { BarnabasError } from '@barnabas/protocol';
@@ -123,9 +123,9 @@ export class ReplicaLogs {
     this.#modifyLog(partition, async (log) => {
       // After an unclean election, compaction may have removed records in favor of later ones that are now truncated.
       const offset = to < Math.min(log.compactedTo, log.logEndOffset) ? Math.min(to, log.logStartOffset) : to;
-      await this.#setAsideIfLastCopy(log, offset, leaderLog);
+      const permit = await this.#setAsideIfLastCopy(log, offset, leaderLog);
       await this.#lowerHighWatermark(log, offset);
-      await log.truncateTo(offset);
+      await log.truncateTo(offset, permit);
       // Last, so that an interrupted truncation is repeated.
       if (leaderLog.position.kind === 'afterLoss') await log.setLosses(leaderLog.position.loss.losses);
     });
@@ -152,13 +152,16 @@ export class ReplicaLogs {
         }),
         { kind: 'unknown', detail: "the mirror's source does not have these records" },
       );
-      if (decision.verdict === 'set-aside') logs.rule.reportSetAside(decision, await logs.copyAside(log, offset));
+      const permit =
+        decision.verdict === 'destroy'
+          ? decision
+          : logs.rule.reportSetAside(decision, await logs.copyAside(log, offset));
       await this.#lowerHighWatermark(log, offset);
       // Retention has passed the cut, but the source's records from there on must be copied. An empty log that
       // ends later than the truncated one has been continued since.
       const mustRestart = offset < log.logStartOffset && partition.isMirror && log.logEndOffset <= endOffset;
-      if (mustRestart) await log.truncateFullyAndStartAt(offset);
-      else await log.truncateTo(Math.max(offset, log.logStartOffset));
+      if (mustRestart) await log.truncateFullyAndStartAt(offset, permit);
+      else await log.truncateTo(Math.max(offset, log.logStartOffset), permit);
     });
   }
 
@@ -178,35 +181,40 @@ export class ReplicaLogs {
       });
     }
     this.#modifyLog(partition, async (log) => {
-      await this.#setAsideIfLastCopy(log, log.logStartOffset, leaderLog);
-      await log.truncateFullyAndStartAt(startOffset, source);
+      const permit = await this.#setAsideIfLastCopy(log, log.logStartOffset, leaderLog);
+      await log.truncateFullyAndStartAt(startOffset, permit, source);
       const { loss } = leaderLog.position;
       if (loss !== undefined) await log.setLosses(loss.losses);
     });
   }
 
   /** Runs before a follower drops its records from `offset` on. If it rejects, the replica goes offline unchanged. */
-  async #setAsideIfLastCopy(log: PartitionLog, offset: number, leaderLog: LeaderLog): Promise<void> {
+  async #setAsideIfLastCopy(log: PartitionLog, offset: number, leaderLog: LeaderLog): Promise<DestructionPermit> {
     const { logs, strays } = this.options;
     const { rule } = logs;
     const { decision, isPrecaution } = decideDroppedRecords(log, offset, leaderLog, strays.isDisputed(log));
     rule.record(decision);
-    if (decision.verdict === 'destroy') return;
+    if (decision.verdict === 'destroy') return decision;
     const expiry = isPrecaution ? strays.expiry : undefined;
     const { target } = decision;
     try {
-      rule.reportSetAside(decision, await logs.copyAside(log, target.startOffset, expiry?.keepMs), expiry?.action);
+      return rule.reportSetAside(
+        decision,
+        await logs.copyAside(log, target.startOffset, expiry?.keepMs),
+        expiry?.action,
+      );
     } catch (error) {
       if (!isPrecaution || toBarnabasError(error).facts?.['kind'] !== 'no-space') throw error;
       // These records may be what fills the disk, in which case no retry could succeed.
-      const { verdict } = rule.decide(target, { kind: 'never-committed', committedEndOffset: log.highWatermark });
-      if (verdict !== 'destroy') throw error;
+      const fallback = rule.decide(target, { kind: 'never-committed', committedEndOffset: log.highWatermark });
+      if (fallback.verdict !== 'destroy') throw error;
       this.options.logger.warn('Truncating records above the high watermark without a copy, because the disk is full', {
         action: "free disk space; the records were not committed, unless a leader's disk was restored from a snapshot",
         topic: log.topic,
         partition: log.partition,
         offsets: `${target.startOffset ?? 0} to ${log.logEndOffset - 1}`,
       });
+      return fallback;
     }
   }
 
@@ -215,7 +223,7 @@ export class ReplicaLogs {
     const { onLogStart, onFault, logger, timers } = this.options;
     const { topic, partition: number, leaderEpoch } = partition;
     const log = this.#logs.get(partition);
-    log?.deleteRecordsBefore(logStartOffset).then(
+    log?.deleteRecordsBefore(logStartOffset, requestedBelow(log, "the leader's log start offset", logStartOffset)).then(
       () => onLogStart(partition, log.logStartOffset),
       (error: unknown) => {
         if (error instanceof InvariantError) return onFault(error);
@@ -263,7 +271,7 @@ export class ReplicaLogs {
   /** Moves a corrupt log aside, so that the replica can be copied from its leader. */
   replace(partition: ReplicaPartition): void {
     const { strays, logger } = this.options;
-    const options = { isDamaged: true, reasonIfFull: strays.reasonToRefetch(partition) };
+    const options = { isDamaged: true, reasonIfFull: strays.reasonToRefetch(partition) } as const;
     const remove = (logs: LogManager): Promise<void> =>
       logs.deleteLog(partition.topicId, partition.partition, options).catch((thrown: unknown) => {
         const error = toBarnabasError(thrown);

@@ -47,7 +47,9 @@ test.each([
     logger,
   });
   await strays.planRemoval({ topic: 'orders', ...ID, ...state }, true, false, 1)();
-  expect(logs.deleteLog.mock.calls).toEqual([isKept ? ['id', 0, { keepMs: 9e14 }] : ['id', 0]]);
+  expect(logs.deleteLog.mock.calls).toEqual([
+    isKept ? ['id', 0, { keepMs: 9e14 }] : ['id', 0, { permit: expect.objectContaining({ verdict: 'destroy' }) }],
+  ]);
 });
 
 test('a replica that a reduction removes is spare only if two others remain in sync', async () => {

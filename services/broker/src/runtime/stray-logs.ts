@@ -116,11 +116,12 @@ export class StrayLogs {
       if (decision.verdict === 'set-aside') {
         const expiry = isPrecaution ? this.expiry : NO_EXPIRY;
         await logs.deleteLog(topicId, partition, { keepMs: expiry.keepMs });
-        return rule.reportSetAside(decision, `${name}.*.stray-* in the log directory`, expiry.action);
+        rule.reportSetAside(decision, `${name}.*.stray-* in the log directory`, expiry.action);
+        return;
       }
       // A truncation may have finished its copy since the topic was deleted.
       if (isWitnessed && decision.reason.kind === 'requested') logs.removeCopiesOf(topicId);
-      if (isWitnessed) return logs.deleteLog(topicId, partition);
+      if (isWitnessed) return logs.deleteLog(topicId, partition, { permit: decision });
       if (isReduction && this.#spareReason(log).kind === 'held-elsewhere')
         return logs.deleteLog(topicId, partition, { keepMs, laterReason: () => this.#spareReason(log) });
       logger.warn('Moving a stray log aside because its partition is not assigned to this broker', {

@@ -4,8 +4,9 @@ import path from 'node:path';
 import type { DestructionPermit, StoredCopy } from '@barnabas/common';
 import { assignLayers } from '@barnabas/common/config';
 import type { ConfigLayer } from '@barnabas/common/config';
-import { rename, rm } from '@barnabas/common/disk-io';
+import { rename } from '@barnabas/common/disk-io';
 import { CliError } from '@barnabas/common/exit';
+import { removePath } from '@barnabas/common/file-removal';
 import { metadataCopiesIn } from '../metadata-copies.js';
 import { bytesOf, findCopies, findFragments, ignoreMissing, namesIn, REMOVING } from './find-copies.js';
 import type { CopyPlace } from './find-copies.js';
@@ -60,9 +61,10 @@ export async function listStoredCopies(
 }
 
 /** Removes the copy that the permit names. The node may be running. */
-export async function removeStoredCopy({ target }: DestructionPermit): Promise<void> {
+export async function removeStoredCopy(permit: DestructionPermit): Promise<void> {
+  const { target } = permit;
   const location = target.name.endsWith(REMOVING) ? target.name : target.name + REMOVING;
   // It may have expired, or have been inside another copy.
   await rename(target.name, location).catch(ignoreMissing);
-  await rm(location, { recursive: true, force: true });
+  await removePath(location, permit);
 }

@@ -6,6 +6,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { DISPOSABLE, removePathSync } from '@barnabas/common/file-removal';
 
 export interface CachedModule {
   readonly source: Buffer;
@@ -74,6 +75,6 @@ export function writeModuleCache(
     fs.writeFileSync(draft, Buffer.concat([length, text, ...contents]), { flush: true });
     fs.renameSync(draft, cacheFile);
   } finally {
-    fs.rmSync(draft, { force: true });
+    removePathSync(draft, DISPOSABLE.temporary);
   }
 }

@@ -4,9 +4,10 @@
  *
  * Invariant: only directories that this process has created are deleted.
  */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp } from 'node:fs/promises';
 import path from 'node:path';
 import { deferred } from '@barnabas/common';
+import { DISPOSABLE, removePath } from '@barnabas/common/file-removal';
 import type { RunningNode } from '../start-node.js';
 
 const STOP_GRACE_MS = 2_000;
@@ -88,4 +89,4 @@ export class NodeRotation {
   }
 }
 
-const remove = (directory: string): Promise<void> => rm(directory, { recursive: true, force: true, maxRetries: 5 });
+const remove = (directory: string): Promise<void> => removePath(directory, DISPOSABLE.temporary, { maxRetries: 5 });

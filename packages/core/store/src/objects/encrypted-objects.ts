@@ -7,6 +7,7 @@
  * Range reads fetch whole pages. Checking that an object is complete is left to the object's own format.
  */
 import { setImmediate as turn } from 'node:timers/promises';
+import type { Permit } from '@barnabas/common';
 import { ObjectStoreError } from './types.js';
 import type { ObjectStore, StoredObject } from './types.js';
 import type { MasterKeys } from '../layers/1-encryption/master-keys.js';
@@ -64,9 +65,9 @@ export class EncryptedObjects implements ObjectStore {
     return this.objects.list(prefix);
   }
 
-  delete(name: string): Promise<void> {
+  delete(name: string, permit: Permit): Promise<void> {
     this.#ciphers.delete(name);
-    return this.objects.delete(name);
+    return this.objects.delete(name, permit);
   }
 
   async #read(name: string, from: number, to: number): Promise<Buffer | undefined | 'damaged'> {

@@ -5,6 +5,7 @@ import type { IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { DISPOSABLE } from '@barnabas/common';
 import { MemoryObjects, openObjectStore } from '../index.js';
 import type { ObjectStore } from '../index.js';
 
@@ -90,8 +91,8 @@ it.each(stores)('an object store in %s supports put, range read, list and delete
   expect(String(await store.read('a/2', 4, 8))).toBe('0123');
   expect(String(await store.read('a/2', 10, Number.MAX_SAFE_INTEGER))).toBe('6789');
   expect(await store.read('a/2', 100, 110)).toHaveLength(0);
-  await store.delete('a/2');
-  await store.delete('a/2');
+  await store.delete('a/2', DISPOSABLE.temporary);
+  await store.delete('a/2', DISPOSABLE.temporary);
   expect((await store.list('a/')).map(({ name }) => name)).toEqual(['a/1', 'a/3']);
 });
 

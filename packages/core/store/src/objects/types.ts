@@ -2,6 +2,8 @@
  * The object store port: named, immutable files in a directory or bucket. A name consists of slash-separated parts made
  * of letters, digits, '.', '_' and '-'. An object is created atomically and never modified.
  */
+import type { Permit } from '@barnabas/common';
+
 export interface StoredObject {
   readonly name: string;
   readonly sizeInBytes: number;
@@ -15,7 +17,7 @@ export interface ObjectStore {
   /** Lists the objects with this name prefix, sorted by name. */
   list(prefix: string): Promise<readonly StoredObject[]>;
   /** Deleting a missing object has no effect. */
-  delete(name: string): Promise<void>;
+  delete(name: string, permit: Permit): Promise<void>;
 }
 
 /** A network failure, disk failure or rejected request. `isRetriable` is true if the error is retriable. */

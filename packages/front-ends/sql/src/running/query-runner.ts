@@ -5,11 +5,11 @@
  * A paused query stays in its group, so that it resumes without a rebalance, and so that offsets which an earlier
  * release committed do not expire.
  */
-import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
 import { messageOf, sleep } from '@barnabas/common';
 import type { Logger, Timer, Timers } from '@barnabas/common';
+import { DISPOSABLE, removePath } from '@barnabas/common/file-removal';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import { PartitionCountError, Streams, StreamsBuilder } from '@barnabas/streams';
 import type { StreamsOptions } from '@barnabas/streams';
@@ -61,7 +61,7 @@ const BUSY_COMMIT_MS = 2_500;
 const CLEAN_UP_TRIES = 65;
 const CLEAN_UP_PAUSE_MS = { first: 50, longest: 1_000 };
 
-const LOCAL_DISK: QueryDisk = { removeDirectory: (directory) => rm(directory, { recursive: true, force: true }) };
+const LOCAL_DISK: QueryDisk = { removeDirectory: (directory) => removePath(directory, DISPOSABLE.derived) };
 
 export const applicationOf = ({ relation, query }: Definition): string =>
   `sql-${relation.topic.slice(0, 120)}-${query?.id ?? ''}`;

@@ -10,7 +10,7 @@ import { watchStateTopics } from '@barnabas/client/internals';
 import { deferred, every, noMetrics, toError } from '@barnabas/common';
 import type { Clock, Deferred, Timer, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { levelStoreFactory } from '@barnabas/store';
+import { stateStoreFactory } from '@barnabas/store';
 import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../errors.js';
 import type { KeyValueStore, SessionStore, StateStore, WindowStore } from '../state/stores.js';
@@ -149,7 +149,7 @@ export class Streams {
     }
     if (options.ensureExplicitInternalResourceNaming === true) assertExplicitNames(topology);
     this.#topology = topology;
-    this.#options = { ...DEFAULTS, stores: levelStoreFactory, ...options };
+    this.#options = { ...DEFAULTS, stores: stateStoreFactory, ...options };
     this.#isExactlyOnce = options.processingGuarantee === 'exactly_once_v2';
     const { statestoreCacheMaxBytes: cacheBytes = 0 } = options;
     if (!Number.isSafeInteger(cacheBytes) || cacheBytes < 0) {

@@ -1,7 +1,7 @@
 /** Validation of leader and follower appends, and the results that producers receive. */
 import { decodeRecords, readBatchHeader } from '@barnabas/protocol';
 import type { PartitionLog } from '../index.js';
-import { batchOf, markerOf, readAll, turn, valuesOf, World, worldWithoutMemory } from '../test-support.js';
+import { batchOf, markerOf, permitFor, readAll, turn, valuesOf, World, worldWithoutMemory } from '../test-support.js';
 
 let world: World;
 beforeEach(() => {
@@ -212,7 +212,7 @@ describe('idempotent producers', () => {
     produce(log, 0);
     produce(log, 2);
     await log.whenStable();
-    await log.truncateTo(2);
+    await log.truncateTo(2, permitFor(log));
     expect(() => produce(log, 4)).toThrow(expect.objectContaining({ errorName: 'OUT_OF_ORDER_SEQUENCE_NUMBER' }));
     expect(produce(log, 2)).toMatchObject({ baseOffset: 2, duplicate: false });
     expect(await readAll(log)).toEqual(['x', 'y', 'x', 'y']);

@@ -4,7 +4,7 @@ import type { TransactionOutcome } from '@barnabas/protocol';
 import type { PartitionLog } from '../index.js';
 import { keyAt } from '../segments/keys.js';
 import type { World } from '../test-support.js';
-import { batchOf, markerOf, ORDERS_LOCATION, valuesOf, worldWithoutMemory } from '../test-support.js';
+import { batchOf, markerOf, ORDERS_LOCATION, permitFor, valuesOf, worldWithoutMemory } from '../test-support.js';
 
 const DAY_MS = 86_400_000;
 const SMALL = { segmentBytes: 200 };
@@ -96,7 +96,7 @@ test('a read_committed read fails if its records and their aborted transaction l
   world.append(log, ['b'.repeat(200)]);
   log = await world.reopen(SMALL);
   const reading = committed(log);
-  const deleting = log.deleteRecordsBefore(4);
+  const deleting = log.deleteRecordsBefore(4, permitFor(log));
   await expect(reading).rejects.toMatchObject({ errorName: 'OFFSET_OUT_OF_RANGE' });
   await deleting;
   expect(log.offline).toBeUndefined();

@@ -7,7 +7,7 @@ import {
   setProducerState,
 } from '@barnabas/protocol';
 import type { StoredPartitionLog } from '../stored-partition-log.js';
-import { batchOf, turn, World } from '../test-support.js';
+import { batchOf, permitFor, turn, World } from '../test-support.js';
 import { ProducerStates } from './producer-states.js';
 
 test('a new replica tracks only the request ids that its leader tracks, whatever their timestamps', async () => {
@@ -86,7 +86,7 @@ test.each(['a crash', 'a crash that outdates the checkpoint', 'a truncation'])(
     (log as StoredPartitionLog).expireProducers(world.time.now());
     await append(8, event.includes('outdates') ? 'x'.repeat(300_000) : 'order');
     await world.append(log, ['last']).stable;
-    if (event === 'a truncation') await log.truncateTo(3);
+    if (event === 'a truncation') await log.truncateTo(3, permitFor(log));
     else {
       world.crash();
       log = await world.open();

@@ -13,7 +13,7 @@ import { BatchBuilder, decodeRecords } from '@barnabas/protocol';
 import * as fc from 'fast-check';
 import { KeyMap, UNLIMITED } from '../index.js';
 import type { LogConfig, PartitionLog } from '../index.js';
-import { World } from '../test-support.js';
+import { permitFor, World } from '../test-support.js';
 
 type Step =
   | { readonly do: 'put'; readonly keys: readonly number[]; readonly producer: boolean }
@@ -124,7 +124,7 @@ class ModelRun {
         return this.#truncate(this.committedTo + Math.floor(step.to * (this.log.logEndOffset - this.committedTo)));
       case 'deleteRecords':
         await this.log.flush();
-        return this.log.deleteRecordsBefore(Math.floor(step.before * this.log.logEndOffset));
+        return this.log.deleteRecordsBefore(Math.floor(step.before * this.log.logEndOffset), permitFor(this.log));
       case 'crash':
         return this.#crash(step.seed, step.holes);
     }
@@ -255,7 +255,7 @@ class ModelRun {
   async #truncate(to: number): Promise<void> {
     await this.log.whenStable();
     const isEmptied = to < this.log.logStartOffset;
-    await this.log.truncateTo(to);
+    await this.log.truncateTo(to, permitFor(this.log));
     // The log now ends where the batch with that offset began. Truncating below the log start empties the log.
     this.#cut(this.log.logEndOffset);
     if (!isEmptied) return;

@@ -3,7 +3,7 @@ import { BatchBuilder, decodeRecords, readBatchHeader } from '@barnabas/protocol
 import { KeyMap } from '../index.js';
 import type { CompactionInput, LogConfig, PartitionLog } from '../index.js';
 import { LogReader } from '../read/log-reader.js';
-import { markerOf, ORDERS_LOCATION, World } from '../test-support.js';
+import { markerOf, ORDERS_LOCATION, permitFor, World } from '../test-support.js';
 import { NEVER_CLEANED, decodeCleanerCheckpoint } from './cleaner-checkpoint.js';
 
 const NOW = 1_700_000_000_000;
@@ -394,13 +394,13 @@ test('the log cleaner persists its first dirty offset, and lowers it when the lo
   await fixture.reopen();
   expect(fixture.plan()).toBeUndefined();
   // Truncating inside a batch removes the whole batch, and its offsets become dirty again.
-  await fixture.log.truncateTo(1);
+  await fixture.log.truncateTo(1, permitFor(fixture.log));
   expect(fixture.log.logEndOffset).toBe(0);
   fixture.put([['a', '2']]);
   await fixture.roll();
   expect(fixture.plan()).toMatchObject({ from: 0, to: 1 });
   await fixture.compact();
-  await fixture.log.truncateFullyAndStartAt(10);
+  await fixture.log.truncateFullyAndStartAt(10, permitFor(fixture.log));
   fixture.put([
     ['a', '3'],
     ['a', '4'],
@@ -421,7 +421,7 @@ test('aborts a compaction pass if the log is truncated during it', async () => {
     highWatermark: 2,
     keys: fixture.keys,
     // After the keys are read and before any record is removed, truncate the record that supersedes the first.
-    pace: () => (paced++ === 0 ? fixture.log.truncateTo(1) : Promise.resolve()),
+    pace: () => (paced++ === 0 ? fixture.log.truncateTo(1, permitFor(fixture.log)) : Promise.resolve()),
   });
   expect(result).toMatchObject({ cleanedTo: 0, recordsRemoved: 0 });
   expect(await fixture.records()).toEqual(['0:a=1']);
@@ -573,7 +573,7 @@ describe('transaction markers', () => {
     await fixture.roll({ segmentBytes: 100 });
     await fixture.compact();
     expect(await markersAfter(fixture, RETENTION_MS)).toEqual([3]);
-    await fixture.log.truncateTo(2);
+    await fixture.log.truncateTo(2, permitFor(fixture.log));
     expect(fixture.log.openTransactions()).toEqual([]);
   });
 

@@ -14,6 +14,7 @@
  * of a key stays, unless it is an expired tombstone; a delayed record stays until it is due.
  * Protocol: docs/protocols/partition-log.md, section 8.
  */
+import type { DestructionPermit } from '@barnabas/common';
 import { isCoordinatorsMarker, keptUntilMs } from '@barnabas/protocol';
 import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
 import { scanIfValid } from '../read/safe-decoding.js';
@@ -89,6 +90,7 @@ interface RetainedOffsets {
 
 /** The rules of one rewrite. */
 interface Rules {
+  readonly permit: DestructionPermit;
   readonly retains: RecordFilter['retains'];
   /** Undefined if all markers stay. */
   readonly markers?: MarkerExpiry | undefined;
@@ -182,10 +184,10 @@ export class LogCompaction {
   }
 
   /** Removes all but the delayed records from segments that retention would otherwise delete. False if it did not finish. */
-  async pruneSegments(segments: readonly SegmentSummary[], now: number): Promise<boolean> {
+  async pruneSegments(segments: readonly SegmentSummary[], now: number, permit: DestructionPermit): Promise<boolean> {
     const job = this.#newJob({ pace: () => Promise.resolve() });
     const retains = (record: StoredRecord): boolean => keptUntilMs(record) > now;
-    return (await this.#exclusively(() => this.#rewrite(segments, { retains }, job))) === true;
+    return (await this.#exclusively(() => this.#rewrite(segments, { permit, retains }, job))) === true;
   }
 
   #newJob({ pace, isOver }: Pick<CompactOptions, 'pace' | 'isOver'>): Job {
@@ -253,8 +255,9 @@ export class LogCompaction {
   /** Removes the records below `to` that the map supersedes. False if the pass is abandoned. */
   async #pass(to: number, options: CompactOptions, job: Job): Promise<boolean> {
     const reason = { kind: 'compacted', replacedByOffset: to, committedEndOffset: options.highWatermark } as const;
-    if (this.parts.destruction.permit({ baseOffset: 0, endOffset: to }, reason) === undefined) return false;
-    const { rules, kept } = this.#filter(to, options, options.keys);
+    const permit = this.parts.destruction.permit({ baseOffset: 0, endOffset: to }, reason);
+    if (permit === undefined) return false;
+    const { rules, kept } = this.#filter(to, options, permit, options.keys);
     const segments = this.parts.state().segments.closed.filter(({ baseOffset }) => baseOffset < to);
     if (!(await this.#rewrite(segments, rules, job))) return false;
     return this.parts.runSerialized(async () => {
@@ -274,7 +277,8 @@ export class LogCompaction {
     const [from, to] = [this.checkpoint.firstTombstone, this.#tombstonesEnd(input)];
     const { closed } = this.parts.state().segments;
     const segments = closed.filter(({ baseOffset, endOffset }) => endOffset > from && baseOffset < to);
-    const { rules, kept } = this.#filter(this.cleanedTo, input);
+    const permit = this.parts.destruction.requested('delete.retention.ms', to);
+    const { rules, kept } = this.#filter(this.cleanedTo, input, permit);
     if (!(await this.#rewrite(segments, rules, job))) return;
     await this.parts.runSerialized(async () => {
       if (job.isOver()) return;
@@ -296,7 +300,12 @@ export class LogCompaction {
   }
 
   /** Builds the filter for the records below `to`. */
-  #filter(to: number, input: CompactionInput, keys?: KeyMap): { rules: Rules; kept: RetainedOffsets } {
+  #filter(
+    to: number,
+    input: CompactionInput,
+    permit: DestructionPermit,
+    keys?: KeyMap,
+  ): { rules: Rules; kept: RetainedOffsets } {
     const kept: RetainedOffsets = { tombstoneAt: Infinity, delayedAt: Infinity, delayedUntilMs: Infinity };
     const tombstonesEnd = this.#tombstonesEnd(input);
     const expires = (offset: number): boolean => {
@@ -334,7 +343,7 @@ export class LogCompaction {
       },
       postponed: (offset) => void (kept.tombstoneAt = Math.min(kept.tombstoneAt, offset)),
     };
-    return { rules: { retains, markers: input.mayRemoveMarkers === true ? markers : undefined }, kept };
+    return { rules: { permit, retains, markers: input.mayRemoveMarkers === true ? markers : undefined }, kept };
   }
 
   /** Rewrites the segments, frees their disk space, and syncs. False if the job is abandoned. */
@@ -395,7 +404,7 @@ export class LogCompaction {
   /** Stops early, or returns undefined, if the job is abandoned or retention has deleted the segment. */
   async #rewriteSegment(
     segment: SegmentSummary,
-    { retains, markers: expiry }: Rules,
+    { permit, retains, markers: expiry }: Rules,
     { isOver, pace }: Job,
   ): Promise<SegmentRewriter | undefined> {
     const isPresent = (): boolean => !isOver() && this.#has(segment);
@@ -404,6 +413,7 @@ export class LogCompaction {
     const markers =
       expiry && (await this.parts.runSerialized(() => SegmentMarkers.load(this.parts.storage, segment, expiry)));
     const filter: RecordFilter = {
+      permit,
       retains,
       isAborted,
       isProducersLastBatch: (header) => this.#isProducersLastBatch(header),

@@ -29,7 +29,7 @@ export async function storeSummaries(
     // A damaged end is derived from batches, and one that is still in flight lists only its own segment.
     if (end === undefined) continue;
     const entry = segmentEndEntry(segment.endOffset, { ...end, segments: [segment] });
-    if (!encodeSegmentEnd(end).equals(entry.value)) await storage.rewrite([entry]);
+    if (!encodeSegmentEnd(end).equals(entry.value)) await storage.rewriteSegmentEnds([entry]);
   }
 }
 
@@ -50,8 +50,11 @@ export async function mergeSmallSegments(
   );
   await storage.sync();
   for (const { members, merged, end } of groups) {
-    const inner = members.slice(0, -1).map(({ endOffset }) => ({ offset: endOffset, kind: 'segmentEnd' }) as const);
-    await storage.rewrite([segmentEndEntry(merged.endOffset, { ...end, segments: [merged], timeIndex: [] })], inner);
+    const inner = members.slice(0, -1).map(({ endOffset }) => endOffset);
+    await storage.rewriteSegmentEnds(
+      [segmentEndEntry(merged.endOffset, { ...end, segments: [merged], timeIndex: [] })],
+      inner,
+    );
     segments.merge(merged);
   }
   // Sync before the next pass writes a batch that spans a deleted segment end.

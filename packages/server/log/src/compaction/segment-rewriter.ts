@@ -8,7 +8,7 @@
  * For why this is done in place although keys are otherwise append-only, see docs/adr/0012-compaction-in-place.md.
  */
 import { mapInSteps } from '@barnabas/common';
-import type { Steps } from '@barnabas/common';
+import type { DestructionPermit, Steps } from '@barnabas/common';
 import { compressInWorker } from '@barnabas/protocol/large-batches';
 import type { BatchHeader } from '@barnabas/protocol';
 import {
@@ -33,6 +33,8 @@ import type { Slicing } from '../read/sliced-decoding.js';
 
 /** Decides which records to keep. */
 export interface RecordFilter {
+  /** Allows the removal of the other records. */
+  readonly permit: DestructionPermit;
   /** Whether to keep the record. */
   retains(record: StoredRecord): boolean;
   /** Whether the batch belongs to an aborted transaction, in which case all its records are removed. */
@@ -219,7 +221,7 @@ class Writes {
 
   constructor(
     private readonly storage: LogStorage,
-    private readonly recordFilter: Pick<RecordFilter, 'beforeWrite'>,
+    private readonly recordFilter: Pick<RecordFilter, 'beforeWrite' | 'permit'>,
   ) {}
 
   async add(entry: LogEntry, removed: readonly LogKey[]): Promise<void> {
@@ -232,7 +234,7 @@ class Writes {
   async flush(): Promise<void> {
     if (this.#entries.length === 0) return;
     await this.recordFilter.beforeWrite();
-    await this.storage.rewrite(this.#entries.splice(0), this.#removed.splice(0));
+    await this.storage.rewrite(this.#entries.splice(0), this.#removed.splice(0), this.recordFilter.permit);
     this.bytes += this.#pending;
     this.#pending = 0;
   }

@@ -109,5 +109,5 @@ async function update(
   const end = await storage.readSegmentEnd(endOffset);
   if (end?.transactions === undefined) return;
   const value = encodeSegmentEnd({ ...end, transactions: change(end.transactions) });
-  await storage.rewrite([{ offset: endOffset, kind: 'segmentEnd', value }]);
+  await storage.rewriteSegmentEnds([{ offset: endOffset, kind: 'segmentEnd', value }]);
 }

@@ -2,6 +2,7 @@
  * Opens a directory's checkpoint database, and repairs it if it is damaged. The logs do not depend on its contents, so
  * it must not keep a broker from starting. A flipped bit is corrected; other damage costs the entries that it hit.
  */
+import { DISPOSABLE } from '@barnabas/common';
 import { StoreError } from '@barnabas/store';
 import type { Entry, KeyValueStore, StoreFactory } from '@barnabas/store';
 
@@ -30,7 +31,7 @@ export async function openCheckpointStore(
     damage = corruptionIn(error);
   }
   try {
-    await factory.salvage(location, { correctsWrites: true });
+    await factory.salvage(location, { permit: DISPOSABLE.unreadable, correctsWrites: true });
     return { store: await open(), damage };
   } catch (error) {
     corruptionIn(error);

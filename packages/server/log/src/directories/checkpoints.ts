@@ -13,9 +13,9 @@ import { openCheckpointStore } from './checkpoint-repair.js';
 import type { OpenedCheckpoints } from './checkpoint-repair.js';
 import { parseDirectoryName } from './log-directory.js';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
-import { StoreError } from '@barnabas/store';
+import { deletion, StoreError } from '@barnabas/store';
 import type { KeyValueStore, LedgerEntries, StoreErrorKind, StoreFactory, StoreOperation } from '@barnabas/store';
-import { ConcurrencyLimit, partitionDataId, toError } from '@barnabas/common';
+import { ConcurrencyLimit, DISPOSABLE, partitionDataId, toError } from '@barnabas/common';
 
 /** An unclean election. From `offset` on, the elected log may differ from a replica that has not followed it since. */
 export interface AcceptedLoss {
@@ -359,7 +359,7 @@ export class Checkpoints {
 
   /** Ends a move, once either the source copy or the incomplete local copy has been removed. */
   async endIncomingMove(log: LogId): Promise<void> {
-    await this.database.write([{ type: 'del', key: keyOf('arrival', log) }], { sync: true });
+    await this.database.write([changeOf(keyOf('arrival', log), undefined)], { sync: true });
   }
 
   async forget(log: LogId): Promise<void> {
@@ -405,7 +405,7 @@ async function directoryIdOf(store: KeyValueStore, newId: string | undefined): P
 
 /** After damage or a rollback to an earlier release, the lists could name batches that were appended again. */
 async function forgetTruncations(store: KeyValueStore): Promise<void> {
-  await store.clear({ gte: Buffer.from('truncated/'), lt: Buffer.from('truncated0') });
+  await store.clear({ gte: Buffer.from('truncated/'), lt: Buffer.from('truncated0') }, DISPOSABLE.derived);
   await store.sync();
 }
 
@@ -414,7 +414,7 @@ async function takeCleanShutdown(store: KeyValueStore, mayBeOutdated: boolean): 
   const unclean = { brokerEpoch: -1, syncedLogs: new Set<string>() };
   const value = await store.get(CLEAN_SHUTDOWN_KEY);
   if (value === undefined) return unclean;
-  await store.write([{ type: 'del', key: CLEAN_SHUTDOWN_KEY }], { sync: true });
+  await store.write([changeOf(CLEAN_SHUTDOWN_KEY, undefined)], { sync: true });
   if (mayBeOutdated) return unclean;
   try {
     const { brokerEpoch, syncedLogs } = JSON.parse(value.toString()) as {
@@ -446,7 +446,7 @@ function keyOf(group: (typeof LOG_GROUPS)[number] | 'arrival', log: LogId): Buff
 }
 
 function changeOf(key: Buffer, value: Buffer | string | undefined): StoreOperation {
-  return value === undefined ? { type: 'del', key } : { type: 'put', key, value: Buffer.from(value) };
+  return value === undefined ? deletion(key, DISPOSABLE.derived) : { type: 'put', key, value: Buffer.from(value) };
 }
 
 /** Undefined if the value is missing or is not valid JSON. */

@@ -1,8 +1,9 @@
+import type { DestructionReason } from '@barnabas/common';
 import { BatchBuilder } from '@barnabas/protocol';
 import { KeyMap } from '../compaction/key-map.js';
 import { dumpLog } from '../recovery/dump-log.js';
 import { batchOf, ORDERS, TOPIC_ID, valuesOf, World } from '../test-support.js';
-import type { DeleteLogOptions, PartitionLog } from '../types.js';
+import type { PartitionLog } from '../types.js';
 
 let world: World;
 beforeEach(() => {
@@ -17,7 +18,7 @@ async function logWith(values: readonly string[]): Promise<PartitionLog> {
   return log;
 }
 
-const replace = async (options: DeleteLogOptions = {}) =>
+const replace = async (options: { reasonIfFull?: DestructionReason } = {}) =>
   (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true, ...options });
 
 /** The kind and the values of each copy. */

@@ -3,14 +3,21 @@
  * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again. A damaged
  * log is kept until the replica that replaces it is known to have its records. No copy outlives its topic.
  */
-import { ConcurrencyLimit, expiryNow, formatPartition, partitionDataId } from '@barnabas/common';
-import type { DestructionDecision, DestructionReason, DestructionRule, Timer } from '@barnabas/common';
+import { ConcurrencyLimit, DISPOSABLE, expiryNow, formatPartition, partitionDataId } from '@barnabas/common';
+import type {
+  DestructionDecision,
+  DestructionPermit,
+  DestructionReason,
+  DestructionRule,
+  Permit,
+  Timer,
+} from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
 import { rethrowFor } from '../storage-errors.js';
 import type { DeleteLogOptions, LogId, PartitionLog, StoredLog, TopicPartition } from '../types.js';
 import type { DirectoryStorage } from '../storage/directory-storage.js';
-import { destructionTarget } from '../log-destruction.js';
+import { destructionTarget, requestedBelow } from '../log-destruction.js';
 import { batchesOfCopy, compareWithReplica } from './damaged-copies.js';
 import { SetAsideLogs } from './set-aside-logs.js';
 import {
@@ -77,37 +84,45 @@ export class DeletedLogs {
     stored: StoredLog | undefined,
     options: DeleteLogOptions,
   ): Promise<void> {
-    const { keepMs, isDamaged = false } = options;
     const [{ files }, log] = [this, closed ?? stored];
+    const isStray = 'keepMs' in options;
     if (log === undefined) {
       // The checkpoint of a log whose directory is lost would keep it from being created again.
-      if (keepMs === undefined && !this.strays().includes(partitionDataId(id))) await files.checkpoints.forget(id);
+      if (!isStray && !this.strays().includes(partitionDataId(id))) await files.checkpoints.forget(id);
       return;
     }
-    const isKept = isDamaged && stored !== undefined && (await this.#keepsDamaged(stored, options.reasonIfFull));
+    const isDamaged = 'isDamaged' in options && stored !== undefined;
+    const given = 'permit' in options ? options.permit : undefined;
+    const permit = isDamaged ? await this.#permitIfFull(stored, options.reasonIfFull) : given;
     await files.destroyKeyIndex(log);
-    if (isKept) await this.#keepJournaled(stored);
-    if (keepMs === undefined) {
+    if (isDamaged && permit === undefined) await this.#keepJournaled(stored);
+    if (!isStray) {
       // Replaying the journal's records is unnecessary, and impossible if the log is corrupt.
       await files.journal.discard(files.locationOf(log)).catch(rethrowFor(log));
       await files.checkpoints.forget(id);
     }
     if (stored === undefined) return;
-    if (isKept) return this.#moveAside(stored);
-    const until = files.options.clock.now() + (keepMs ?? 0);
-    const location = await this.#rename(stored, keepMs === undefined ? deletedName(log) : strayName(log, until));
-    if (keepMs !== undefined) return this.#addStray({ ...id, location, until }, options.laterReason);
-    const remove = async (): Promise<void> => (this.#isClosed ? undefined : this.#destroy(location));
+    if (isStray) {
+      const until = files.options.clock.now() + options.keepMs;
+      const location = await this.#rename(stored, strayName(log, until));
+      return this.#addStray({ ...id, location, until }, options.laterReason);
+    }
+    if (permit === undefined) return this.#moveAside(stored);
+    const location = await this.#rename(stored, deletedName(log));
+    const remove = async (): Promise<void> => (this.#isClosed ? undefined : this.#destroy(location, permit));
     if (isDamaged) return remove();
     this.#after(closed?.config.fileDeleteDelayMs ?? 0, () => void this.#removals.run(remove));
   }
 
-  /** Whether a damaged log fits beside its replacement. Throws if it does not, and may be the last copy. */
-  async #keepsDamaged(log: StoredLog, reasonIfFull: DestructionReason | undefined): Promise<boolean> {
+  /** Undefined if a damaged log fits beside its replacement. Throws if it does not, and may be the last copy. */
+  async #permitIfFull(
+    log: StoredLog,
+    reasonIfFull: DestructionReason | undefined,
+  ): Promise<DestructionPermit | undefined> {
     const bytes = await this.files.stores.sizeOf(log.directory).catch(() => 0);
     for (const name of this.#refetching.keys()) if (!this.setAside.kept.has(name)) this.#refetching.delete(name);
     const pending = [...this.#refetching.values()].reduce((sum, size) => sum + size, 0);
-    if (this.setAside.fits(bytes, bytes + pending)) return true;
+    if (this.setAside.fits(bytes, bytes + pending)) return undefined;
     const reason = reasonIfFull ?? { kind: 'unknown', detail: 'no other copy is known' };
     const decision = this.rule.decide(destructionTarget('replica', log), reason);
     const partition = formatPartition(log);
@@ -123,7 +138,7 @@ export class DeletedLogs {
       bytes,
       action: 'none; other replicas have its records, and it is fetched again',
     });
-    return false;
+    return decision;
   }
 
   /** Moves this directory's copy of a log aside if it has no entries, and returns whether it did. */
@@ -201,9 +216,9 @@ export class DeletedLogs {
     );
   }
 
-  async #removeKept(name: string, { verdict }: DestructionDecision): Promise<void> {
-    if (verdict !== 'destroy' || this.#isClosed) return;
-    await this.#destroy(this.files.at(name));
+  async #removeKept(name: string, decision: DestructionDecision): Promise<void> {
+    if (decision.verdict !== 'destroy' || this.#isClosed) return;
+    await this.#destroy(this.files.at(name), decision);
     this.setAside.forget(name);
   }
 
@@ -215,7 +230,7 @@ export class DeletedLogs {
     const location = log.directory;
     if (this.files.journal.pendingKeyBounds(location).length === 0) return;
     try {
-      await this.files.stores.salvage(location);
+      await this.files.stores.salvage(location, { permit: DISPOSABLE.unreadable });
       await this.files.withDatabase(log, (store) => store.sync());
     } catch (error) {
       this.files.options.logger.warn("Failed to add the journal's records to a damaged log before moving it aside", {
@@ -238,10 +253,11 @@ export class DeletedLogs {
   #expireCopy(log: LogId, location: string, until: number): void {
     const id = partitionDataId(log);
     this.#expire(log, until, (reason) => {
-      if (this.rule.decide({ kind: 'records', name: location, id }, reason).verdict !== 'destroy') return false;
+      const decision = this.rule.decide({ kind: 'records', name: location, id }, reason);
+      if (decision.verdict !== 'destroy') return false;
       void this.#removals.run(async () => {
         if (this.#isClosed) return;
-        await this.#destroy(location);
+        await this.#destroy(location, decision);
         this.setAside.forget(this.#nameAt(location));
       });
       return true;
@@ -272,15 +288,16 @@ export class DeletedLogs {
 
   /** Destroys this directory's unused copy of a log, or sets it aside. */
   async removeCopy(log: TopicPartition, decision: DestructionDecision): Promise<void> {
-    if (decision.verdict === 'set-aside') {
-      const location = await this.setAside.move(log, this.files.locationOf(log), this.files.stores);
-      this.rule.reportSetAside(decision, location);
-    }
+    const { files, rule, setAside } = this;
+    const permit =
+      decision.verdict === 'destroy'
+        ? decision
+        : rule.reportSetAside(decision, await setAside.move(log, files.locationOf(log), files.stores));
     for (const name of [directoryName(log), keyIndexName(log)]) {
-      this.files.keyIndexes.delete(this.files.at(name));
-      await this.files.stores.destroy(this.files.at(name));
+      files.keyIndexes.delete(files.at(name));
+      await files.stores.destroy(files.at(name), permit);
     }
-    await this.files.checkpoints.forget(log);
+    await files.checkpoints.forget(log);
   }
 
   /** Removes the files of logs deleted before the last shutdown, and schedules the removal of stray logs. */
@@ -292,12 +309,15 @@ export class DeletedLogs {
       const indexed = logOfKeyIndex(name);
       if (indexed !== undefined) {
         if (names.includes(indexed)) this.files.keyIndexes.add(location);
-        else await this.#destroy(location);
+        else await this.#destroy(location, DISPOSABLE.derived);
       }
       this.setAside.note(name);
       const [copied, until] = [logOfAnyCopy(name), expiryOfCopy(name)];
       if (copied !== undefined && until !== undefined) this.#expireCopy(copied, location, until);
-      if (parsed?.isDeleted === true || isUnfinishedCopy(name)) await this.#destroy(location);
+      // The name is the durable form of the permit with which the log was deleted.
+      if (parsed?.isDeleted === true)
+        await this.#destroy(location, requestedBelow(parsed, 'an interrupted deletion', Infinity));
+      else if (isUnfinishedCopy(name)) await this.#destroy(location, DISPOSABLE.temporary);
       if (parsed?.strayUntil !== undefined) this.#addStray({ ...parsed, location, until: parsed.strayUntil });
     }
   }
@@ -308,9 +328,9 @@ export class DeletedLogs {
   }
 
   /** Never rejects. */
-  async #destroy(location: string): Promise<void> {
+  async #destroy(location: string, permit: Permit): Promise<void> {
     try {
-      await this.files.stores.destroy(location);
+      await this.files.stores.destroy(location, permit);
     } catch (error) {
       this.files.options.logger.warn('Failed to remove the files of a deleted log', {
         location,
@@ -347,12 +367,12 @@ export class DeletedLogs {
     const { files, rule } = this;
     const locations = this.#strays.get(partitionDataId(stray));
     if (locations?.has(stray.location) !== true) return true;
-    const { verdict } = rule.decide({ kind: 'replica', name: stray.location, id: partitionDataId(stray) }, reason);
-    if (verdict !== 'destroy') return false;
+    const decision = rule.decide({ kind: 'replica', name: stray.location, id: partitionDataId(stray) }, reason);
+    if (decision.verdict !== 'destroy') return false;
     locations.delete(stray.location);
     files
       .runSerialized(stray, async () => {
-        await this.#destroy(stray.location);
+        await this.#destroy(stray.location, decision);
         if ((await files.find(stray)) === undefined && locations.size === 0) await files.checkpoints.forget(stray);
       })
       .catch((error: unknown) =>

@@ -3,7 +3,7 @@ import { noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
 import { MemoryStoreFactory, StoreError } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG, openLogDisks } from '../index.js';
 import type { LogManager } from '../index.js';
-import { batchOf, readAll, TOPIC_ID } from '../test-support.js';
+import { batchOf, ORDERS, permitFor, readAll, TOPIC_ID } from '../test-support.js';
 
 let memory: MemoryStoreFactory;
 let starts: number;
@@ -69,7 +69,7 @@ test('the log manager spreads concurrently created logs evenly over the director
 test('the log manager does not count deleted or reopened logs when choosing a directory for a new log', async () => {
   const logs = await open('/a', '/b');
   for (const partition of [0, 1, 2, 3, 1, 1]) await write(logs, partition, 'x');
-  await logs.deleteLog(TOPIC_ID, 1);
+  await logs.deleteLog(TOPIC_ID, 1, { permit: permitFor({ ...ORDERS, partition: 1 }) });
   await write(logs, 4, 'x');
   expect(await directoriesOf(logs)).toEqual({ 0: 'a', 2: 'a', 3: 'b', 4: 'b' });
   await logs.close();
@@ -149,7 +149,7 @@ test('a log that was deleted with a grace period is restored in its original dir
 test('a log that is reopened while it is being deleted stays registered with the log manager', async () => {
   const logs = await open('/a', '/b');
   await write(logs, 0, 'gone');
-  const deleting = logs.deleteLog(TOPIC_ID, 0);
+  const deleting = logs.deleteLog(TOPIC_ID, 0, { permit: permitFor({ ...ORDERS, partition: 0 }) });
   const opening = logs.openLog(of(0), DEFAULT_LOG_CONFIG);
   await deleting;
   const log = await opening;

@@ -7,7 +7,14 @@
  * if a directory that had logs is missing or empty, just as when a single disk is replaced. The controllers then no
  * longer rely on any data that this broker had.
  */
-import { DestructionRule, formatPartition, MemoryBudget, serverTimers } from '@barnabas/common';
+import {
+  checkPermit,
+  DestructionRule,
+  formatPartition,
+  MemoryBudget,
+  partitionDataId,
+  serverTimers,
+} from '@barnabas/common';
 import type { DiskMonitor, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { levelStoreFactory } from '@barnabas/store';
@@ -197,11 +204,12 @@ class LogDisks implements LogManager {
     await this.managersByLog.get(idOf({ topicId, partition }))?.closeLog({ topicId, partition });
   }
 
-  async deleteLog(topicId: string, partition: number, options: DeleteLogOptions = {}): Promise<void> {
+  async deleteLog(topicId: string, partition: number, options: DeleteLogOptions): Promise<void> {
     const id = idOf({ topicId, partition });
+    if ('permit' in options) checkPermit(options.permit, partitionDataId({ topicId, partition }), Infinity);
     if (this.#changing.has(id)) await this.#changing.get(id);
     // A stray log is restored in the directory where it is kept, so keep its assignment.
-    if (options.keepMs === undefined && options.isDamaged !== true) this.#leaving.add(id);
+    if ('permit' in options) this.#leaving.add(id);
     await this.managersByLog.get(id)?.deleteLog({ topicId, partition }, options);
     if (this.#leaving.delete(id)) this.#setManager(id, undefined);
   }

@@ -5,7 +5,17 @@ import { join } from 'node:path';
 import { levelStoreFactory } from '@barnabas/store';
 import { dumpLog, partitionOfDirectory } from '../index.js';
 import type { DumpedEntry, PartitionLog, TopicPartition } from '../index.js';
-import { DIRECTORY, ORDERS, ORDERS_LOCATION, readAll, TOPIC_ID, turn, valuesOf, World } from '../test-support.js';
+import {
+  DIRECTORY,
+  ORDERS,
+  ORDERS_LOCATION,
+  permitFor,
+  readAll,
+  TOPIC_ID,
+  turn,
+  valuesOf,
+  World,
+} from '../test-support.js';
 
 let world: World;
 beforeEach(() => {
@@ -123,7 +133,7 @@ describe('the log directory', () => {
       { ...long, directory: expect.stringContaining(`${DIRECTORY}/xxx`) },
     ]);
     await manager.closeLog(long.topicId, 7);
-    await manager.deleteLog(long.topicId, 7);
+    await manager.deleteLog(long.topicId, 7, { permit: permitFor({ ...ORDERS, topicId: long.topicId, partition: 7 }) });
     world.time.advance(0);
     await turn();
     expect((await manager.storedLogs()).map(({ topic }) => topic)).toEqual(['orders']);
@@ -137,7 +147,7 @@ describe('deleting a log', () => {
     await world.append(log, ['a']).stable;
     const manager = await world.manager();
     const pending = world.append(log, ['b']);
-    await manager.deleteLog(TOPIC_ID, 3);
+    await manager.deleteLog(TOPIC_ID, 3, { permit: permitFor(ORDERS) });
     await expect(pending.stable).rejects.toMatchObject({ errorName: 'KAFKA_STORAGE_ERROR' });
     expect(manager.log(TOPIC_ID, 3)).toBeUndefined();
     expect(world.offline).toEqual([]);
@@ -155,7 +165,7 @@ describe('deleting a log', () => {
     log.noteHighWatermark(1);
     const manager = await world.manager();
     await manager.checkpoint();
-    await manager.deleteLog(TOPIC_ID, 3);
+    await manager.deleteLog(TOPIC_ID, 3, { permit: permitFor(ORDERS) });
     const again = await world.open();
     expect([again.logEndOffset, again.highWatermark]).toEqual([0, 0]);
   });
@@ -163,14 +173,14 @@ describe('deleting a log', () => {
   it('the log manager completes a pending deletion of log files at the next startup', async () => {
     const log = await world.open({ fileDeleteDelayMs: 1e9 });
     await world.append(log, ['a']).stable;
-    await (await world.manager()).deleteLog(TOPIC_ID, 3);
+    await (await world.manager()).deleteLog(TOPIC_ID, 3, { permit: permitFor(ORDERS) });
     await world.stop();
     await world.manager();
     expect(world.memory.locations()).toEqual([`${DIRECTORY}/checkpoints`]);
   });
 
   it('deleting a log that does not exist does nothing', async () => {
-    await (await world.manager()).deleteLog(TOPIC_ID, 9);
+    await (await world.manager()).deleteLog(TOPIC_ID, 9, { permit: permitFor({ ...ORDERS, partition: 9 }) });
     await (await world.manager()).closeLog(TOPIC_ID, 9);
   });
 });
@@ -193,7 +203,7 @@ describe('checkpoints', () => {
     log.noteHighWatermark(2);
     log = await world.reopen();
     expect(log.highWatermark).toBe(2);
-    await log.truncateTo(1);
+    await log.truncateTo(1, permitFor(log));
     log = await world.reopen();
     expect(log.highWatermark).toBe(1);
   });
@@ -301,8 +311,8 @@ describe('logs stored in LevelDB', () => {
     expect((await manager.storedLogs()).map(({ partition }) => partition)).toEqual([0, 1, 2, 3]);
     const log = await world.open({ fileDeleteDelayMs: 0 }, numbered(2));
     expect(await readAll(log)).toEqual(['in 2']);
-    await manager.deleteLog(TOPIC_ID, 2);
-    await manager.deleteLog(TOPIC_ID, 3);
+    await manager.deleteLog(TOPIC_ID, 2, { permit: permitFor({ ...ORDERS, partition: 2 }) });
+    await manager.deleteLog(TOPIC_ID, 3, { permit: permitFor(ORDERS) });
     await world.stop();
     await world.manager();
     await world.stop();

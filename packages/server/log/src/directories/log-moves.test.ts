@@ -8,7 +8,7 @@ import type { Disk } from '@barnabas/store';
 import { until } from '../../../../../test/support/until.js';
 import { DEFAULT_LOG_CONFIG, openLogDisks } from '../index.js';
 import type { LogManager, PartitionLog } from '../index.js';
-import { batchOf, readAll, TOPIC_ID } from '../test-support.js';
+import { batchOf, permitFor, readAll, TOPIC_ID } from '../test-support.js';
 
 const LOG = { topic: 'orders', topicId: TOPIC_ID, partition: 0 };
 const NOW = 1_700_000_000_000;
@@ -69,7 +69,7 @@ test('a log and its checkpoint move to another directory during appends, and are
   const logs = await open(memory);
   const log = await written(logs, 'a', 'b', 'c');
   log.noteHighWatermark(3);
-  await log.deleteRecordsBefore(1);
+  await log.deleteRecordsBefore(1, permitFor(log));
   logs.moveLog(LOG, '/b');
   const appended: string[] = [];
   await until(async () => {
@@ -223,8 +223,8 @@ test('a LevelDB log with a key index can move back and forth between directories
 /** Moves a log from /a to /b, and crashes after the first copy or before the source is removed. */
 async function crashDuringMove(step: 'copy' | 'destroy'): Promise<void> {
   const reached = deferred<void>();
-  const hang = async (from: string, to?: string): Promise<never> => {
-    if (to !== undefined) await memory.copy(from, to);
+  const hang = async (from: string, to: string): Promise<never> => {
+    if (step === 'copy') await memory.copy(from, to);
     reached.resolve();
     return new Promise<never>(() => {});
   };
@@ -270,7 +270,7 @@ test('the source of a move is kept if it received records while the disk of the 
 test('batches that were truncated before a move can be appended again after it', async () => {
   const logs = await open(memory);
   const log = await written(logs, 'a', 'b');
-  await log.truncateTo(1);
+  await log.truncateTo(1, permitFor(log));
   for (const directory of ['/b', '/a']) {
     logs.moveLog(LOG, directory);
     await until(isIn(logs, directory));

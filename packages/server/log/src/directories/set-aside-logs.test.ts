@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { levelStoreFactory } from '@barnabas/store';
 import { dumpLog, partitionOfDirectory } from '../recovery/dump-log.js';
-import { batchOf, ORDERS, valuesOf, World } from '../test-support.js';
+import { batchOf, ORDERS, permitFor, valuesOf, World } from '../test-support.js';
 
 test('records that are set aside can be dumped, and outlive truncation, deletion and a restart', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'barnabas-aside-'));
@@ -14,9 +14,9 @@ test('records that are set aside can be dumped, and outlive truncation, deletion
       log.appendAsLeader(batchOf(values), { leaderEpoch: 0, now: world.time.now() });
     const manager = await world.manager();
     const location = await manager.copyAside(ORDERS, 2);
-    await log.truncateTo(1);
+    await log.truncateTo(1, permitFor(log));
     expect(await manager.copyAside(ORDERS)).not.toBe(location);
-    await manager.deleteLog(ORDERS.topicId, ORDERS.partition);
+    await manager.deleteLog(ORDERS.topicId, ORDERS.partition, { permit: permitFor(ORDERS) });
     await world.stop();
 
     expect((await world.manager()).stats().setAsideLogs).toBe(2);

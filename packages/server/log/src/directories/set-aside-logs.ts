@@ -2,7 +2,7 @@
  * The data in a log directory that may be the last copy of its records: writes such copies, and knows those that exist.
  * Protocol: docs/protocols/destruction.md
  */
-import { ConcurrencyLimit } from '@barnabas/common';
+import { ConcurrencyLimit, DISPOSABLE } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { StoreError } from '@barnabas/store';
 import type { DiskSpace, StoreFactory } from '@barnabas/store';
@@ -89,13 +89,13 @@ export class SetAsideLogs {
   async write(log: TopicPartition, chunks: AsyncIterable<readonly Buffer[]>, until?: number): Promise<string> {
     const { directory, factory } = this.options;
     const draft = `${directory}/${unfinishedCopyName(log)}`;
-    await factory.destroy(draft);
+    await factory.destroy(draft, DISPOSABLE.temporary);
     try {
       await this.#write(chunks, draft);
       return await this.move(log, draft, factory, until);
     } catch (error) {
       // The source still has the records, and the disk may be full.
-      await factory.destroy(draft).catch(() => undefined);
+      await factory.destroy(draft, DISPOSABLE.temporary).catch(() => undefined);
       throw error;
     }
   }

@@ -209,7 +209,7 @@ export class StoredLogManager {
       this.repairs.forget(id);
       const abandoned = log?.abandon();
       const stored = await this.files.find(id).finally(() => abandoned);
-      if (options.isDamaged === true && (await this.#opener.continueIncomplete(id))) return;
+      if ('isDamaged' in options && (await this.#opener.continueIncomplete(id))) return;
       await this.deleted.delete(id, log, stored, options);
     });
   }

@@ -5,7 +5,7 @@ import type { ProducerState } from '@barnabas/protocol';
 import { MemoryStoreFactory, StoreError } from '@barnabas/store';
 import { KeyMap } from '../index.js';
 import type { AppendCondition, LogConfig, PartitionLog } from '../index.js';
-import { World } from '../test-support.js';
+import { permitFor, World } from '../test-support.js';
 import { KeyIndex } from './key-index.js';
 
 const INDEXED = { keyIndexEnable: true } as const;
@@ -235,9 +235,12 @@ describe('a log with a key index', () => {
             expect(() => append(log, [[key, 'x']], expectKey(key, -1))).toThrow(conflict(lastOffset, 0));
           append(log, [[key, below(6) === 0 ? null : `v${step}`]], expectKey(key, lastOffset));
         } else if (action === 7 && log.logEndOffset > log.logStartOffset) {
-          await log.truncateTo(log.logEndOffset - 1 - below(Math.min(4, log.logEndOffset - log.logStartOffset)));
+          await log.truncateTo(
+            log.logEndOffset - 1 - below(Math.min(4, log.logEndOffset - log.logStartOffset)),
+            permitFor(log),
+          );
         } else if (action === 8 && log.logEndOffset > 3) {
-          await log.deleteRecordsBefore(Math.min(log.logEndOffset, log.logStartOffset + below(4)));
+          await log.deleteRecordsBefore(Math.min(log.logEndOffset, log.logStartOffset + below(4)), permitFor(log));
         } else if (action === 9) {
           log = await world.reopen(config);
           const options = { keys: new KeyMap(100_000), now: world.time.now() + step, highWatermark: log.logEndOffset };

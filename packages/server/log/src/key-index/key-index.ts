@@ -11,8 +11,9 @@
  *     was written. It is lowered and synced before the log is truncated.
  *   - All entries below the mark are synced, because a machine crash can lose an older write and keep a newer one.
  */
+import { DISPOSABLE } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { StoreError } from '@barnabas/store';
+import { deletion, StoreError } from '@barnabas/store';
 import type { KeyValueStore, StoreOperation } from '@barnabas/store';
 import type { ReadRequest, ReadResult } from '../types.js';
 import {
@@ -158,7 +159,7 @@ export class KeyIndex {
 
   /** Records that compaction removed a record. */
   removed(key: Uint8Array, offset: number): void {
-    this.#removed.push({ type: 'del', key: entryKey(hashOf(key), offset) });
+    this.#removed.push(deletion(entryKey(hashOf(key), offset), DISPOSABLE.derived));
     this.wake();
   }
 
@@ -261,7 +262,7 @@ export class KeyIndex {
     const firstBucket = bucketOf(logStartOffset);
     await this.parts.store.use(async (store) => {
       await store.write(changesIn(store, changes), { sync: false });
-      if (firstBucket > this.#firstBucket) await store.clear(entriesBefore(firstBucket));
+      if (firstBucket > this.#firstBucket) await store.clear(entriesBefore(firstBucket), DISPOSABLE.derived);
     });
     this.#firstBucket = firstBucket;
     this.#indexedTo = nextOffset;

@@ -4,7 +4,7 @@ import { gapBatches, readBatchHeader, retainRecords } from '@barnabas/protocol';
 import type { TransactionOutcome } from '@barnabas/protocol';
 import { MemoryObjects } from '@barnabas/store';
 import type { LogConfig } from '../log-config.js';
-import { batchOf, markerOf, valuesOf, World, worldWithoutMemory } from '../test-support.js';
+import { batchOf, markerOf, permitFor, valuesOf, World, worldWithoutMemory } from '../test-support.js';
 import { LogReader } from './log-reader.js';
 
 afterEach(() => jest.restoreAllMocks());
@@ -113,10 +113,10 @@ test.each([150, 500, 1e6])('every range is counted exactly, with segments of %d 
   end(3, 'abort');
   await check([2, 3, 6, 8, 16]);
   expect(await log.countRecords(0, 23, { includesAborted: true })).toBe(9);
-  await log.truncateTo(13);
+  await log.truncateTo(13, permitFor(log));
   plain('13', '14', '15', '16', '17');
   await check([2, 3, 6, 8, 13, 14, 15, 16, 17]);
-  await log.deleteRecordsBefore(3);
+  await log.deleteRecordsBefore(3, permitFor(log));
   await check([3, 6, 8, 13, 14, 15, 16, 17]);
 });
 

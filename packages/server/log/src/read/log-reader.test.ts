@@ -1,6 +1,6 @@
 /** Reads by offset, from memory and from disk, and lookups by timestamp, offset and leader epoch. */
 import type { PartitionLog } from '../index.js';
-import { batchOf, markerOf, readAll, valuesOf, World, worldWithoutMemory } from '../test-support.js';
+import { batchOf, markerOf, permitFor, readAll, valuesOf, World, worldWithoutMemory } from '../test-support.js';
 
 let world: World;
 beforeEach(() => {
@@ -140,7 +140,7 @@ describe('offset lookups', () => {
       for (let offset = 4; offset < 30; offset++) expect((await find(offset))?.timestamp).toBe(T + offset);
       expect(await find(30)).toBeUndefined();
       expect(await find(29, 29)).toBeUndefined();
-      await log.deleteRecordsBefore(7);
+      await log.deleteRecordsBefore(7, permitFor(log));
       expect((await find(0))?.offset).toBe(7);
     });
 
@@ -153,9 +153,9 @@ describe('offset lookups', () => {
       world.append(log, ['12'], { timestamps: [T + 9] });
       await log.whenStable();
       expect(await log.offsetOfMaxTimestamp()).toEqual({ timestamp: T + 9, offset: 2, leaderEpoch: 0 });
-      await log.deleteRecordsBefore(3);
+      await log.deleteRecordsBefore(3, permitFor(log));
       expect((await log.offsetOfMaxTimestamp())?.offset).toBe(3);
-      await log.deleteRecordsBefore(5);
+      await log.deleteRecordsBefore(5, permitFor(log));
       expect((await log.offsetOfMaxTimestamp())?.offset).toBe(12);
       expect((await log.offsetForTimestamp(0, { maxOffset: 1e9 }))?.offset).toBe(5);
     });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { levelStoreFactory } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG } from '../index.js';
 import type { PartitionLog } from '../index.js';
-import { DIRECTORY, ORDERS, ORDERS_LOCATION, readAll, TOPIC_ID, turn, World } from '../test-support.js';
+import { DIRECTORY, ORDERS, ORDERS_LOCATION, permitFor, readAll, TOPIC_ID, turn, World } from '../test-support.js';
 
 const openAcceptingLoss = async (world: World): Promise<PartitionLog> =>
   (await world.manager()).openLog(ORDERS, DEFAULT_LOG_CONFIG, { acceptLoss: true });
@@ -106,7 +106,7 @@ describe('a deleted log that is kept for a grace period', () => {
     const world = new World();
     const log = await world.open();
     for (const value of ['a', 'b', 'c']) await world.append(log, [value]).stable;
-    await log.deleteRecordsBefore(1);
+    await log.deleteRecordsBefore(1, permitFor(log));
     await (await world.manager()).deleteLog(TOPIC_ID, 3, { keepMs: 50 * HOUR_MS });
     expect(await (await world.manager()).storedLogs()).toEqual([]);
     return world;

@@ -7,7 +7,7 @@ import { levelStoreFactory } from '@barnabas/store';
 import { Checkpoints } from '../directories/checkpoints.js';
 import { DEFAULT_LOG_CONFIG } from '../index.js';
 import type { LogConfig, PartitionLog, RepairPeers } from '../index.js';
-import { ORDERS, readAll, TOPIC_ID, World } from '../test-support.js';
+import { ORDERS, permitFor, readAll, TOPIC_ID, World } from '../test-support.js';
 import type { WorldOptions } from '../test-support.js';
 import { SKIPPED_OFFSETS } from './log-losses.js';
 
@@ -63,7 +63,7 @@ describe('a truncated record does not return, even if the loss is accepted (BRP4
   ])('when the rest of the %s is filled with byte %d', async (_, byte, directory, limits) => {
     const log = await start({ limits });
     await write(log, 0, 'shared', 'diverged');
-    await log.truncateTo(1);
+    await log.truncateTo(1, permitFor(log));
     await write(log, 1, 'acknowledged');
     await kill();
     damage(directory, 'diverged', (bytes, end) => bytes.fill(byte, end));
@@ -75,9 +75,9 @@ describe('a truncated record does not return, even if the loss is accepted (BRP4
   it('when it replaces a batch of a closed segment', async () => {
     const log = await start({ limits: { ...IN_JOURNAL, ...IN_DATABASE } }, { segmentBytes: 250 });
     await write(log, 0, 'shared', 'diverged');
-    await log.truncateTo(1);
+    await log.truncateTo(1, permitFor(log));
     await write(log, 1, 'acknowledged', 'a', 'b', 'c', 'flushes the others');
-    await log.truncateTo(5);
+    await log.truncateTo(5, permitFor(log));
     await kill();
     damage('journal', 'diverged', (bytes, end) => bytes.fill(0, end));
     await expect(world.open().then(readAll)).rejects.toThrow('undone a truncation');
@@ -88,7 +88,7 @@ describe('a truncated record does not return, even if the loss is accepted (BRP4
 it('truncated batches can be appended again, also after a restart', async () => {
   const log = await start({ limits: IN_JOURNAL });
   await write(log, 0, 'a', 'b');
-  await log.truncateTo(1);
+  await log.truncateTo(1, permitFor(log));
   await write(await world.reopen(), 0, 'b');
   await kill();
   expect(await readAll(await world.open())).toEqual(['a', 'b']);
@@ -97,7 +97,7 @@ it('truncated batches can be appended again, also after a restart', async () => 
 it('a start below metadata.version 11 forgets the truncations, which an earlier release does not update', async () => {
   const log = await start({});
   await write(log, 0, 'a', 'b');
-  await log.truncateTo(1);
+  await log.truncateTo(1, permitFor(log));
   await world.stop();
   const found: unknown[] = [];
   for (const isAllowed of [true, false, true]) {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { levelStoreFactory } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG } from '../index.js';
 import { OFFSETS_PER_EPOCH, SKIPPED_OFFSETS } from './log-losses.js';
-import { DIRECTORY, ORDERS, ORDERS_LOCATION, readAll, TOPIC_ID, World } from '../test-support.js';
+import { DIRECTORY, ORDERS, ORDERS_LOCATION, permitFor, readAll, TOPIC_ID, World } from '../test-support.js';
 
 const accept = async (world: World, leaderEpoch = 9) =>
   (await world.manager()).openLog(ORDERS, DEFAULT_LOG_CONFIG, { acceptLoss: true, leaderEpoch });
@@ -86,7 +86,7 @@ describe('a log that ends below its high watermark', () => {
     const copies = () => world.memory.locations().filter((location) => location.includes('.damaged-'));
     await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
     expect((await world.reopen()).logEndOffset).toBe(0);
-    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, {});
+    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { permit: permitFor(ORDERS) });
     expect(copies()).toHaveLength(1);
     (await world.manager()).removeCopiesOf(TOPIC_ID);
     await new Promise(setImmediate);

@@ -1,9 +1,10 @@
 /** Opens the logs of one directory: reads a log and its checkpoint, and carries out the outcome of decide-recovery.ts. */
-import { ConcurrencyLimit, formatPartition, partitionDataId } from '@barnabas/common';
+import { ConcurrencyLimit, DISPOSABLE, formatPartition, partitionDataId } from '@barnabas/common';
 import { StoreError } from '@barnabas/store';
 import { truncatedTo } from '../compaction/cleaner-checkpoint.js';
 import type { CheckpointedLog } from '../directories/state-checkpointer.js';
 import type { LogConfig } from '../log-config.js';
+import { requestedBelow } from '../log-destruction.js';
 import { LogState } from '../log-state.js';
 import { CorruptEntry } from '../read/stored-batches.js';
 import { verifyFirstBatch } from '../repair/stored-ranges.js';
@@ -146,7 +147,7 @@ export class LogOpener {
       if (isEndUnknown && (doubt === undefined || doubt === 'gap')) await storage.checkpoint({ doubt: 'end' });
       throw offlineError(partition, outcome, facts, found);
     }
-    if (outcome === 'torn-tail') await storage.truncate(state.logEndOffset);
+    if (outcome === 'torn-tail') await storage.truncate(state.logEndOffset, DISPOSABLE.unreadable);
     if (outcome !== 'resumed') await storage.sync();
     warnOfRepairs(environment.logger, partition, found, highWatermark);
     const checkpoint = await lowerCheckpoint(opening, expected, state);
@@ -195,8 +196,9 @@ export class LogOpener {
       await checkpoints.update(partition, { doubt: 'end' });
       expected = { ...expected, doubt: 'end' };
     };
+    const permit = requestedBelow(partition, 'an accepted loss', Infinity);
     const stored = await this.directory.find(partition);
-    if (stored !== undefined) await storage.salvage({ beforeLosingEnd });
+    if (stored !== undefined) await storage.salvage({ permit, beforeLosingEnd });
     // The repair creates the directory. If it is then interrupted, the next attempt must still know that the disk was lost.
     else if (isDiskLost(expected, false)) await checkpoints.update(partition, { doubt: 'disk' });
     // The index may point to lost records.
@@ -210,7 +212,7 @@ export class LogOpener {
       storage.checkpoint({ losses: [...expected.losses, { leaderEpoch: options.leaderEpoch ?? 0, offset }] });
     const scan = await scanLog(storage, { ...repair(), localStartOffset });
     if (hasDamageFrom(scan, Math.max(scan.endOffset, repair().committedTo))) await beforeLosingEnd();
-    const lost = await repairLog(storage, scan, { ...repair(), localStartOffset }, accept);
+    const lost = await repairLog(storage, scan, { ...repair(), localStartOffset }, permit, accept);
     // The batches that fill a gap may have the epoch of a truncated run.
     if (expected.truncated !== undefined) await storage.checkpoint({ truncated: [] });
     environment.logger.warn('Brought a partition log back online without its lost records', {

@@ -5,7 +5,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import { UNLIMITED } from '../index.js';
 import type { LogConfig, PartitionLog } from '../index.js';
 import { decodeKey, encodeKey, keyAt } from '../segments/keys.js';
-import { ORDERS_LOCATION, readAll, World } from '../test-support.js';
+import { ORDERS_LOCATION, permitFor, readAll, World } from '../test-support.js';
 
 const RELAXED = { flushMessages: 1000 };
 
@@ -276,7 +276,7 @@ describe('corrupt segment end records', () => {
     let log = await world.open({ segmentBytes: 100 });
     await fill(log, 3);
     for (const offset of [2, 5]) {
-      await log.deleteRecordsBefore(offset);
+      await log.deleteRecordsBefore(offset, permitFor(log));
       await fill(log, 3);
     }
     world.crash();
@@ -295,7 +295,7 @@ describe('corrupt segment end records', () => {
   it('a corrupt segment end record does not change the log start offset', async () => {
     let log = await world.open();
     await fill(log, 2);
-    await log.truncateFullyAndStartAt(500);
+    await log.truncateFullyAndStartAt(500, permitFor(log));
     await fill(log, 2);
     world.crash();
     disk().corrupt(keyAt(500), flip);
@@ -328,7 +328,7 @@ describe('corruption in an open log', () => {
     expect(world.offline).toHaveLength(1);
     expect(() => world.append(log, ['more'])).toThrow(log.offline);
     await expect(readAll(log, 5)).rejects.toBe(log.offline);
-    await expect(log.truncateTo(1)).rejects.toBe(log.offline);
+    await expect(log.truncateTo(1, permitFor(log))).rejects.toBe(log.offline);
     await expect(log.applyRetention({ now: 0, highWatermark: 6 })).rejects.toBe(log.offline);
   });
 
@@ -411,7 +411,7 @@ describe('a failing disk', () => {
 
   it('takes the log offline when truncation or retention fails', async () => {
     for (const job of [
-      (log: PartitionLog) => log.truncateTo(1),
+      (log: PartitionLog) => log.truncateTo(1, permitFor(log)),
       (log: PartitionLog) => log.applyRetention({ now: 1e15, highWatermark: 5 }),
     ]) {
       world = new World();

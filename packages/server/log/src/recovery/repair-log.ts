@@ -4,6 +4,7 @@
  * assigned twice. Lost transaction markers are replaced (lost-markers.ts). An interrupted repair can be repeated.
  */
 import { present } from '@barnabas/common';
+import type { DestructionPermit } from '@barnabas/common';
 import { MAX_OFFSET_DELTA, buildTransactionMarker, fillerBatch } from '@barnabas/protocol';
 import { encodeKey } from '../segments/keys.js';
 import { encodeSegmentEnd } from '../segments/segment-end.js';
@@ -28,6 +29,7 @@ export async function repairLog(
   storage: LogStorage,
   scan: LogScan,
   options: RepairOptions,
+  permit: DestructionPermit,
   beforeChange: (offset: number) => Promise<void>,
 ): Promise<OffsetRange[]> {
   const fromOffset = Math.max(scan.endOffset, options.localStartOffset);
@@ -39,11 +41,11 @@ export async function repairLog(
     const [stored] = await storage.read({ gte: encodeKey(offset, kind), limit: 1, chunkBytes: 1 });
     const value = Buffer.from(bytes ?? present(stored, 'a batch that was just read').value);
     value.writeInt32BE(leaderEpoch, LEADER_EPOCH_AT);
-    await storage.rewrite([{ offset, kind, value }]);
+    await storage.rewrite([{ offset, kind, value }], [], permit);
   }
   // One atomic write: a gap that was filled without its markers would no longer show that they are missing.
   const entries = [...gaps.flatMap((gap) => fill(gap, scan)), ...(await listAborts(storage, scan))];
-  await storage.rewrite(entries, scan.unusableKeys);
+  await storage.rewrite(entries, scan.unusableKeys, permit);
   await storage.sync();
   return gaps;
 }

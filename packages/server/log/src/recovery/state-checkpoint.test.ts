@@ -13,6 +13,7 @@ import {
   markerOf,
   ORDERS,
   ORDERS_LOCATION,
+  permitFor,
   readAll,
   TOPIC_ID,
   turn,
@@ -116,7 +117,7 @@ test('recovery does not mistake a truncation before a crash for lost files', asy
   const world = new World({ limits });
   const log = await logWith(world, 'a', 'b', 'c');
   await flush(world);
-  await log.truncateTo(1);
+  await log.truncateTo(1, permitFor(log));
   world.crash();
   expect(await readAll(await world.open())).toEqual(['a']);
 });
@@ -125,7 +126,7 @@ test('a recreated log does not use the checkpoint of the deleted one', async () 
   const world = new World({ limits });
   await logWith(world, 'a');
   await flush(world);
-  await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition);
+  await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { permit: permitFor(ORDERS) });
   expect((await world.reopen()).logEndOffset).toBe(0);
 });
 

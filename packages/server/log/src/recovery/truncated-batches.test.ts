@@ -2,16 +2,16 @@
 import { SeededRandom } from '@barnabas/common';
 import { MemoryObjects } from '@barnabas/store';
 import { runs } from '../../../../../test/support/run-count.js';
-import { ORDERS, readAll, TOPIC_ID, World } from '../test-support.js';
+import { ORDERS, permitFor, readAll, TOPIC_ID, World } from '../test-support.js';
 
 describe.each([0, 1 << 20])('with a journal of %d bytes', (journalBytes) => {
   it.each(['open', 'closed'])('a log that is deleted while %s and copied again survives a power cut', async (state) => {
     const world = new World({ limits: { journalBytes } });
     const log = await world.open();
     await world.append(log, ['a']).stable;
-    await log.truncateTo(0);
+    await log.truncateTo(0, permitFor(log));
     if (state === 'closed') await world.stop();
-    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition);
+    await (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { permit: permitFor(ORDERS) });
     await world.append(await world.open(), ['a']).stable;
     world.crash();
     expect(await readAll(await world.open())).toEqual(['a']);
@@ -32,7 +32,7 @@ describe.each([0, 1 << 20])('with a journal of %d bytes', (journalBytes) => {
           await log.tier?.copy({ maxOffset: log.logEndOffset, pace: () => Promise.resolve() });
           await log.tier?.applyLocalRetention({ now: world.time.now(), highWatermark: log.logEndOffset });
         }
-        const truncation = log.truncateTo(random.below(log.logEndOffset));
+        const truncation = log.truncateTo(random.below(log.logEndOffset), permitFor(log));
         const isDuringAppend = random.below(2) === 0;
         if (isDuringAppend) await truncation;
         void Promise.allSettled([isDuringAppend ? append() : truncation]);

@@ -6,6 +6,7 @@
  * power cut, recovery then takes no gap for an unsynced write, and no lost end for the real one.
  * Protocol: docs/protocols/repair.md, section 3.
  */
+import { DISPOSABLE } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
 import type { Checkpoints, LogCheckpoint } from '../directories/checkpoints.js';
 import { LeaderEpochs } from '../log-state.js';
@@ -49,7 +50,7 @@ export async function repairClosedLog(parts: ClosedRepairParts): Promise<void> {
     await storage.checkpoint({ doubt: outline === undefined ? 'gap' : 'journal', isUnverified: true });
     // Recovery has reported only the first damage, and there may be more at the end.
     const beforeLosingEnd = (): Promise<void> => parts.checkpoints.update(parts.log, { doubt: 'journal' });
-    await storage.salvage({ emptiesDamagedBlocks: true, beforeLosingEnd });
+    await storage.salvage({ permit: DISPOSABLE.unreadable, emptiesDamagedBlocks: true, beforeLosingEnd });
     scan = await scanAll();
   }
   parts.onReadable();

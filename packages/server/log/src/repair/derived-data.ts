@@ -1,4 +1,5 @@
 /** Verifies and rewrites the parts of a log that it can derive without another replica. Both return the bytes to sync. */
+import { DISPOSABLE } from '@barnabas/common';
 import { patchBatch, readBatchHeader } from '@barnabas/protocol';
 import { outcomeOf } from '../append/log-transactions.js';
 import { LogState } from '../log-state.js';
@@ -17,7 +18,11 @@ export async function restoreEpochs(storage: LogStorage, state: LogState, batche
     const value = Buffer.from(batch);
     patchBatch(value, 0, { baseOffset, partitionLeaderEpoch });
     const keys = await storage.read({ from: baseOffset, keysOnly: true, limit: 1, chunkBytes: 1 });
-    await storage.rewrite(keys.map((key) => ({ ...key, value })));
+    await storage.rewrite(
+      keys.map((key) => ({ ...key, value })),
+      [],
+      DISPOSABLE.derived,
+    );
     bytes += value.length;
   }
   return bytes;
@@ -40,6 +45,6 @@ export async function restoreSegmentEnd(
     state.appended(header, now, outcomeOf(header, bytes));
   }
   const entry = segmentEndEntry(endOffset, { ...state.closeSegment(), segments: [segment] });
-  await storage.rewrite([entry]);
+  await storage.rewriteSegmentEnds([entry]);
   return entry.value.length;
 }

@@ -8,7 +8,17 @@ import { EncryptedStores, levelStoreFactory, MasterKeys, MemoryObjects, StoreErr
 import { KeyMap } from '../index.js';
 import type { LogConfig, PartitionLog, RepairPeers } from '../index.js';
 import { decodeKey } from '../segments/keys.js';
-import { markerOf, ORDERS, ORDERS_LOCATION, readAll, TOPIC_ID, turn, valuesOf, World } from '../test-support.js';
+import {
+  markerOf,
+  ORDERS,
+  ORDERS_LOCATION,
+  permitFor,
+  readAll,
+  TOPIC_ID,
+  turn,
+  valuesOf,
+  World,
+} from '../test-support.js';
 import type { WorldOptions } from '../test-support.js';
 
 const TIMEOUT_MS = 60_000;
@@ -182,7 +192,7 @@ it('a log stays online if it is truncated while a read waits for a repair', asyn
   b.isReachable = c.isReachable = false;
   const read = readAll(a.log, 8);
   for (let turns = 0; turns < 20; turns++) await turn();
-  await a.log.truncateTo(6);
+  await a.log.truncateTo(6, permitFor(a.log));
   await expect(withTime([a], read)).rejects.toMatchObject({ errorName: 'OFFSET_OUT_OF_RANGE' });
   expect(await readAll(a.log)).toEqual(VALUES.slice(0, 6));
 });
@@ -376,7 +386,7 @@ describe('real files', () => {
     const all = await filled({}, (id) => (id === 0 ? { factory: levelStoreFactory, directory: root, limits } : {}));
     const [a] = all;
     await a.write(['diverged']);
-    await a.log.truncateTo(12);
+    await a.log.truncateTo(12, permitFor(a.log));
     for (const replica of all) await replica.write(['acknowledged', ...MANY.slice(0, 80)], 1);
     a.log.noteHighWatermark(a.log.logEndOffset);
     const location = join(root, `orders-3.${TOPIC_ID}`);
@@ -424,7 +434,7 @@ describe('real files', () => {
 
   it('a repair that stops after its salvage has dropped the first batches continues at the next start', async () => {
     const [a, b, c] = await damaged('.ldb', 0);
-    for (const { log } of [b, c]) await log.truncateTo(0);
+    for (const { log } of [b, c]) await log.truncateTo(0, permitFor(log));
     await expect(a.open()).rejects.toMatchObject({ facts: { corrupt: true, lostFrom: 0 } });
     await a.world.stop();
     await b.write(MANY);

@@ -73,7 +73,7 @@ export async function findDamage(
 }
 
 /** One atomic write, so a power cut leaves either the damage or the patch. */
-export async function writePatch(storage: LogStorage, patch: Patch, _permit: DestructionPermit): Promise<void> {
+export async function writePatch(storage: LogStorage, patch: Patch, permit: DestructionPermit): Promise<void> {
   const replaced = new Map<number, LogKey>();
   for await (const keys of storage.scan({
     from: patch.fromOffset,
@@ -88,7 +88,7 @@ export async function writePatch(storage: LogStorage, patch: Patch, _permit: Des
     kind: replaced.get(offset)?.kind ?? 'batch',
     value,
   }));
-  await storage.rewrite(entries, [...replaced.values()]);
+  await storage.rewrite(entries, [...replaced.values()], permit);
   await storage.sync();
 }
 

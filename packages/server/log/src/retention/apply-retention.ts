@@ -1,4 +1,5 @@
 /** One run of retention on an open log: closes the active segment, moves the log start, and prunes around delayed records. */
+import { requestedBelow } from '../log-destruction.js';
 import { isDueToClose } from './retention.js';
 import type { RetentionInput } from './retention.js';
 import type { SegmentSummary } from '../segments/segments.js';
@@ -41,5 +42,6 @@ async function prune(log: LogParts, from: number, to: number, now: number): Prom
     segment.endOffset > from && segment.endOffset <= to && !log.delayed.isPruned(segment, now);
   const due = segments.closed.filter(isDue);
   if (due.length === 0) return;
-  if (await log.compaction.pruneSegments(due, now)) log.delayed.markPruned(due);
+  const permit = requestedBelow(log.owner, 'retention', to);
+  if (await log.compaction.pruneSegments(due, now, permit)) log.delayed.markPruned(due);
 }

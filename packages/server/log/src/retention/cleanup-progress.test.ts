@@ -5,7 +5,7 @@ import { decodeCleanerCheckpoint } from '../compaction/cleaner-checkpoint.js';
 import { DEFAULT_LOG_CONFIG, KeyMap, UNLIMITED } from '../index.js';
 import type { CompactOptions, LogConfig, LogTier, PartitionLog } from '../index.js';
 import { decodeSegmentEnd, encodeSegmentEnd } from '../segments/segment-end.js';
-import { ORDERS_LOCATION, World, markerOf } from '../test-support.js';
+import { markerOf, ORDERS_LOCATION, permitFor, World } from '../test-support.js';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -282,7 +282,7 @@ describe('compaction', () => {
     for (const value of ['1', null]) await replica.put('k', value);
     for (const ms of [DAY, DAY]) await replica.cleanAfter(ms);
     expect(await replica.records()).toEqual(['k=old', 'k=null']);
-    await replica.log.deleteRecordsBefore(1);
+    await replica.log.deleteRecordsBefore(1, permitFor(replica.log));
     await replica.cleanAfter(0);
     expect([replica.tier.isUsed, await replica.records()]).toEqual([false, []]);
   });
@@ -325,8 +325,8 @@ describe('disk space', () => {
   });
 
   it.each<[string, (log: PartitionLog) => Promise<void>]>([
-    ['a follower empties its log', (log) => log.truncateFullyAndStartAt(100)],
-    ['closed segments are truncated', (log) => log.truncateTo(0)],
+    ['a follower empties its log', (log) => log.truncateFullyAndStartAt(100, permitFor(log))],
+    ['closed segments are truncated', (log) => log.truncateTo(0, permitFor(log))],
   ])('disk space is freed when %s', async (_name, change) => {
     const replica = await new Replica().open({ segmentBytes: 1 });
     for (const value of ['1', '2', '3']) await replica.put('k', large(value, 20_000));
@@ -350,7 +350,10 @@ describe('a new replica of a tiered log', () => {
   async function follow(leader: Replica, objects: MemoryObjects): Promise<Replica> {
     const follower = await new Replica(objects).open(TIERED);
     const part = await leader.tier.describeRemotePart();
-    await follower.log.truncateFullyAndStartAt(part?.endOffset ?? 0, { compactedTo: 0, remotePart: part?.bytes });
+    await follower.log.truncateFullyAndStartAt(part?.endOffset ?? 0, permitFor(follower.log), {
+      compactedTo: 0,
+      remotePart: part?.bytes,
+    });
     await follower.log.appendAsFollower(Buffer.concat(await leader.batches(follower.log.logEndOffset))).stable;
     return follower;
   }
@@ -367,7 +370,7 @@ describe('a new replica of a tiered log', () => {
     expect(log.lastStableOffset(144)).toBe(142);
     const committed = await log.read({ offset: 0, maxOffset: 1, maxBytes: 1, minOneBatch: true, committedOnly: true });
     expect(committed.batches.map((batch) => readBatchHeader(batch).recordCount)).toEqual([0]);
-    await log.deleteRecordsBefore(50);
+    await log.deleteRecordsBefore(50, permitFor(log));
     expect((await follower.open()).log.logStartOffset).toBe(50);
   });
 

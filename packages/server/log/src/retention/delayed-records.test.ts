@@ -3,7 +3,7 @@ import { BatchBuilder, DELIVER_AT_HEADER, setMaxTimestamp } from '@barnabas/prot
 import type { CompressionType } from '@barnabas/protocol';
 import { KeyMap } from '../compaction/key-map.js';
 import type { LogConfig, PartitionLog } from '../index.js';
-import { readAll, World } from '../test-support.js';
+import { permitFor, readAll, World } from '../test-support.js';
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -125,7 +125,7 @@ test('counts the delayed records below an offset that are not yet due', async ()
   world.time.advance(2 * HOUR);
   expect(await log.delayedRecordsBelow(3, world.time.now())).toBe(1);
   expect(await log.delayedRecordsBelow(4, world.time.now())).toBe(2);
-  await log.deleteRecordsBefore(2);
+  await log.deleteRecordsBefore(2, permitFor(log));
   expect(await log.delayedRecordsBelow(4, world.time.now())).toBe(1);
 });
 

@@ -103,19 +103,17 @@ export class LogStart {
   async #deleteSegmentsBelow(): Promise<SegmentSummary[]> {
     const { segments, logStartOffset } = this.parts.state();
     const endOffset = segments.closed.findLast((segment) => segment.endOffset <= logStartOffset)?.endOffset;
+    if (endOffset === undefined) return [];
+    const permit = this.parts.destruction.permitBelow(this.durable, { baseOffset: 0, endOffset });
     // Without a permit, another deletion has moved the start but not persisted it yet. Its own job is queued.
-    if (
-      endOffset === undefined ||
-      this.parts.destruction.permitBelow(this.durable, { baseOffset: 0, endOffset }) === undefined
-    )
-      return [];
+    if (permit === undefined) return [];
     const dropped = segments.dropBelow(logStartOffset);
     const last = dropped.at(-1);
     if (last === undefined) return [];
     // Keep the end of the last dropped segment, which may be the only entry that records the next offset. It may still
     // be in flight: if the batches were deleted first, a crash would leave an empty log at the wrong offset.
     await this.parts.flush();
-    await this.parts.storage.delete({ to: last.endOffset });
+    await this.parts.storage.delete({ to: last.endOffset }, permit);
     this.isReclaimed = true;
     return dropped;
   }

@@ -218,7 +218,10 @@ class ByteReader {
 }
 
 /** Without `end`, it is the first entry of an emptied log, and has no segments, epochs or producers. */
-export function segmentEndEntry(offset: number, end?: SegmentEnd): LogKey & { readonly value: Buffer } {
+export function segmentEndEntry(
+  offset: number,
+  end?: SegmentEnd,
+): LogKey & { readonly kind: 'segmentEnd'; readonly value: Buffer } {
   const value = encodeSegmentEnd(end ?? { segments: [], timeIndex: [], epochs: [], producers: [] });
   return { offset, kind: 'segmentEnd', value };
 }

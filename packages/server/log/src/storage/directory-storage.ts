@@ -1,5 +1,5 @@
 /** The files of one log directory: assembles the store's layers, and finds the databases of its logs, open or not. */
-import { partitionDataId } from '@barnabas/common';
+import { DISPOSABLE, partitionDataId } from '@barnabas/common';
 import { levelStoreFactory, ValueFileStores } from '@barnabas/store';
 import type { JournaledStores, JournalEnvironment, KeyValueStore, StoreFactory } from '@barnabas/store';
 import { Checkpoints } from '../directories/checkpoints.js';
@@ -110,7 +110,7 @@ export class DirectoryStorage {
 
   async destroyKeyIndex(log: TopicPartition): Promise<void> {
     const location = this.keyIndexOf(log);
-    if (this.keyIndexes.has(location)) await this.stores.destroy(location);
+    if (this.keyIndexes.has(location)) await this.stores.destroy(location, DISPOSABLE.derived);
     this.keyIndexes.delete(location);
   }
 

@@ -2,6 +2,7 @@
  * Everything that a log asks of its disk. Calls reject with a StoreError if the disk fails, and with a CorruptEntry
  * if a key is not a log's. For the layers below, see docs/protocols/partition-log.md, section 1.
  */
+import type { DestructionPermit, DisposalPermit, DisposalReason } from '@barnabas/common';
 import type { SalvageOptions } from '@barnabas/store';
 import type { Checkpoint, CheckpointChange, EpochRun } from '../directories/checkpoints.js';
 import type { LogKey } from '../segments/keys.js';
@@ -10,6 +11,10 @@ import type { SegmentEnd } from '../segments/segment-end.js';
 /** A batch or an encoded segment end. Storage does not verify its bytes. */
 export interface LogEntry extends LogKey {
   readonly value: Buffer;
+}
+
+export interface SegmentEndEntry extends LogEntry {
+  readonly kind: 'segmentEnd';
 }
 
 /** A key that is not a log's. Only damage leaves one. */
@@ -34,11 +39,20 @@ export interface EntryQuery extends EntryRange {
   readonly keysOnly?: boolean;
 }
 
+/** A decision about this log's records, or the one reason for which a call needs none. */
+export type RecordsPermit<Reason extends DisposalReason> = DestructionPermit | DisposalPermit<Reason>;
+
 export interface LogStorage {
   /** Adds entries at the end, atomically. With `isLast`, the log is closed afterwards. */
   append(entries: readonly LogEntry[], options: { readonly sync: boolean; readonly isLast: boolean }): Promise<void>;
   /** Removes and then stores entries anywhere in the log, atomically. Not synced. */
-  rewrite(entries: readonly LogEntry[], removed?: readonly (LogKey | ForeignKey)[]): Promise<void>;
+  rewrite(
+    entries: readonly LogEntry[],
+    removed: readonly (LogKey | ForeignKey)[],
+    permit: RecordsPermit<'derived'>,
+  ): Promise<void>;
+  /** Like `rewrite`, for segment ends, which hold no records. `removed` are the offsets of others. */
+  rewriteSegmentEnds(entries: readonly SegmentEndEntry[], removed?: readonly number[]): Promise<void>;
   sync(): Promise<void>;
   /** The first chunk of a range, which is empty only if the range is. */
   read(query: EntryQuery): Promise<readonly LogEntry[]>;
@@ -51,13 +65,13 @@ export interface LogStorage {
   /** Undefined if the segment end at this offset is missing or damaged. */
   readSegmentEnd(offset: number): Promise<SegmentEnd | undefined>;
   /** Durably deletes everything from the offset on, except a segment end there. A crash meanwhile leaves no gap. */
-  truncate(offset: number): Promise<void>;
+  truncate(offset: number, permit: RecordsPermit<'unreadable'>): Promise<void>;
   /** Durably deletes everything, leaving an empty log that starts at the offset. */
-  restartAt(offset: number): Promise<void>;
+  restartAt(offset: number, permit: DestructionPermit): Promise<void>;
   /** Durably records batches that have been truncated, so that recovery notices if they return. */
   recordTruncation(runs: readonly EpochRun[]): Promise<void>;
   /** Deletes old entries and frees their space. Neither atomic nor synced. */
-  delete(range: EntryRange): Promise<void>;
+  delete(range: EntryRange, permit: DestructionPermit): Promise<void>;
   /** Frees the space of entries that were rewritten or truncated. */
   reclaim(range: EntryRange): Promise<void>;
   /** Durably updates what the log directory records about the log. */

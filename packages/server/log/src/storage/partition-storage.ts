@@ -1,6 +1,8 @@
 /** The storage of one log: maps its entries to keys (segments/keys.ts), in whichever directory currently holds the log. */
+import { checkPermit, DISPOSABLE, partitionDataId } from '@barnabas/common';
+import type { DestructionPermit, Permit } from '@barnabas/common';
 import { checksumIn, readBatchHeader } from '@barnabas/protocol';
-import { StoreError } from '@barnabas/store';
+import { deletion, StoreError } from '@barnabas/store';
 import type { Entry, KeyRange, KeyValueStore, SalvageOptions, Seal, StoreOperation } from '@barnabas/store';
 import type { Checkpoint, CheckpointChange, EpochRun } from '../directories/checkpoints.js';
 import type { KeyIndexStore } from '../key-index/key-index.js';
@@ -11,7 +13,15 @@ import { decodeSegmentEnd, segmentEndEntry } from '../segments/segment-end.js';
 import type { SegmentEnd } from '../segments/segment-end.js';
 import type { TopicPartition } from '../types.js';
 import type { DirectoryStorage } from './directory-storage.js';
-import type { EntryQuery, EntryRange, ForeignKey, LogEntry, LogStorage } from './log-storage.js';
+import type {
+  EntryQuery,
+  EntryRange,
+  ForeignKey,
+  LogEntry,
+  LogStorage,
+  RecordsPermit,
+  SegmentEndEntry,
+} from './log-storage.js';
 import { StoreHandle } from './store-handle.js';
 
 const DELETIONS_PER_WRITE = 10_000;
@@ -65,9 +75,22 @@ export class PartitionStorage implements LogStorage {
     return this.#database.use(forgetting === undefined ? write : (store) => forgetting.then(() => write(store)));
   }
 
-  rewrite(entries: readonly LogEntry[], removed: readonly (LogKey | ForeignKey)[] = []): Promise<void> {
-    const operations = [...removed.map(deletionOf), ...entries.map(putOf)];
+  rewrite(
+    entries: readonly LogEntry[],
+    removed: readonly (LogKey | ForeignKey)[],
+    permit: RecordsPermit<'derived'>,
+  ): Promise<void> {
+    this.#check(permit);
+    const operations = [...removed.map((key) => deletion(storeKeyOf(key), permit)), ...entries.map(putOf)];
     return this.#database.use((store) => store.write(operations, { sync: false }));
+  }
+
+  rewriteSegmentEnds(entries: readonly SegmentEndEntry[], removed: readonly number[] = []): Promise<void> {
+    return this.rewrite(
+      entries,
+      removed.map((offset) => ({ offset, kind: 'segmentEnd' })),
+      DISPOSABLE.derived,
+    );
   }
 
   sync(): Promise<void> {
@@ -115,12 +138,12 @@ export class PartitionStorage implements LogStorage {
     return bytes && decodeSegmentEnd(bytes);
   }
 
-  truncate(offset: number): Promise<void> {
-    return this.#deleteBackwards({ from: offset }, []);
+  truncate(offset: number, permit: RecordsPermit<'unreadable'>): Promise<void> {
+    return this.#deleteBackwards({ from: offset }, [], permit);
   }
 
-  restartAt(offset: number): Promise<void> {
-    return this.#deleteBackwards({ from: 0 }, [{ type: 'del', key: keyAt(0) }, putOf(segmentEndEntry(offset))]);
+  restartAt(offset: number, permit: DestructionPermit): Promise<void> {
+    return this.#deleteBackwards({ from: 0 }, [deletion(keyAt(0), permit), putOf(segmentEndEntry(offset))], permit);
   }
 
   async recordTruncation(runs: readonly EpochRun[]): Promise<void> {
@@ -129,9 +152,10 @@ export class PartitionStorage implements LogStorage {
     await this.checkpoint({ truncated: this.truncated });
   }
 
-  delete(range: EntryRange): Promise<void> {
+  delete(range: EntryRange, permit: DestructionPermit): Promise<void> {
+    this.#check(permit, range.to ?? Infinity);
     return this.#database.use(async (store) => {
-      await store.clear(keysOf(range));
+      await store.clear(keysOf(range), permit);
       await store.compactRange(keysOf(range));
     });
   }
@@ -173,14 +197,19 @@ export class PartitionStorage implements LogStorage {
     this.#forgetting.catch(() => undefined);
   }
 
+  #check(permit: Permit, endOffset?: number): void {
+    if ('target' in permit) checkPermit(permit, partitionDataId(this.log), endOffset);
+  }
+
   /** Syncs each step. `last` is part of the final one. */
-  #deleteBackwards(range: EntryRange, last: readonly StoreOperation[]): Promise<void> {
+  #deleteBackwards(range: EntryRange, last: readonly StoreOperation[], permit: Permit): Promise<void> {
+    this.#check(permit);
     const options = { ...keysOf(range), reverse: true, keysOnly: true, limit: DELETIONS_PER_WRITE };
     return this.#database.use(async (store) => {
       for (let isLast = false; !isLast; ) {
         const deletions: StoreOperation[] = [];
         for await (const entries of store.read({ ...options, chunkBytes: KEYS_CHUNK_BYTES })) {
-          for (const { key } of entries) deletions.push({ type: 'del', key });
+          for (const { key } of entries) deletions.push(deletion(key, permit));
         }
         isLast = deletions.length < DELETIONS_PER_WRITE;
         await store.write(isLast ? [...deletions, ...last] : deletions, { sync: true });
@@ -220,6 +249,6 @@ function putOf({ offset, kind, value }: LogEntry): StoreOperation {
   return kind === 'segmentEnd' ? { type: 'put', key, value } : { type: 'put', key, value, known: checksumIn(value) };
 }
 
-function deletionOf(removed: LogKey | ForeignKey): StoreOperation {
-  return { type: 'del', key: removed.kind === 'foreign' ? removed.key : encodeKey(removed.offset, removed.kind) };
+function storeKeyOf(key: LogKey | ForeignKey): Buffer {
+  return key.kind === 'foreign' ? key.key : encodeKey(key.offset, key.kind);
 }

@@ -3,7 +3,7 @@ import { SeededRandom } from '@barnabas/common';
 import { readBatchHeader } from '@barnabas/protocol';
 import { MemoryObjects } from '@barnabas/store';
 import type { LogTier, PartitionLog } from '../index.js';
-import { readAll, World } from '../test-support.js';
+import { permitFor, readAll, World } from '../test-support.js';
 
 const CONFIG = { segmentBytes: 300, remoteStorageEnable: true, localRetentionBytes: 0 };
 const unthrottled = () => Promise.resolve();
@@ -102,7 +102,7 @@ it('a tiered log truncates into the tiered range at a segment boundary, and resu
   const values = await fill(log, 40);
   await copy(log);
   await release(log);
-  await log.truncateTo(11);
+  await log.truncateTo(11, permitFor(log));
   const end = log.logEndOffset;
   expect(end).toBeLessThanOrEqual(11);
   expect(end).toBeGreaterThan(0);
@@ -180,12 +180,12 @@ it('a tiered log keeps every record through random appends, uploads, crashes, ne
         await release(log).catch(() => undefined);
         objects.failure = undefined;
       } else if (action === 7 && log.logEndOffset > start) {
-        await log.truncateTo(start + random.below(log.logEndOffset - start));
+        await log.truncateTo(start + random.below(log.logEndOffset - start), permitFor(log));
         model = model.slice(0, log.logEndOffset);
         epoch += 1;
       } else if (action === 8 && log.logEndOffset > start) {
         start += random.below(Math.ceil((log.logEndOffset - start) / 4));
-        await log.deleteRecordsBefore(start);
+        await log.deleteRecordsBefore(start, permitFor(log));
         await tierOf(log).deleteExpired();
       }
       start = Math.max(start, log.logStartOffset);

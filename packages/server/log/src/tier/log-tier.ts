@@ -8,10 +8,11 @@
  *   - The local log start offset is checkpointed before any batch below it is deleted.
  * Protocol: docs/protocols/partition-log.md, section 10.
  */
-import { formatPartition, partitionDataId } from '@barnabas/common';
+import { formatPartition, partitionDataId, requirePermit } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError, readBatchHeader } from '@barnabas/protocol';
 import type { LogConfig } from '../log-config.js';
+import { destructionTarget } from '../log-destruction.js';
 import type { LogDestruction } from '../log-destruction.js';
 import { LeaderEpochs } from '../log-state.js';
 import type { LogState } from '../log-state.js';
@@ -190,7 +191,7 @@ export class StoredLogTier implements LogTier {
     this.local = endOffset;
     this.#clearedTo = endOffset;
     for (const entries of segmentEndsOf(part)) {
-      await this.parts.storage.rewrite(entries);
+      await this.parts.storage.rewriteSegmentEnds(entries);
       await this.parts.storage.sync();
     }
   }
@@ -260,7 +261,7 @@ export class StoredLogTier implements LogTier {
     if (first === undefined) return;
     // The lowest key defines the log start. Its batch is about to be deleted, so write a segment end in its place.
     if ((await storage.readSegmentEnd(first.baseOffset)) === undefined) {
-      await storage.rewrite([segmentEndEntry(first.baseOffset)]);
+      await storage.rewriteSegmentEnds([segmentEndEntry(first.baseOffset)]);
       await storage.sync();
     }
     await storage.checkpoint({ localStartOffset: offset });
@@ -269,11 +270,17 @@ export class StoredLogTier implements LogTier {
   }
 
   async #clear(): Promise<void> {
-    const { storage, state } = this.parts;
+    const { log, storage, state } = this.parts;
     const end = this.local;
+    // The checkpointed local start offset is the durable form of the decisions of local retention.
+    const copies = [{ holder: 'tiered storage', id: partitionDataId(log), endOffset: end }];
     for (const { baseOffset, endOffset } of [...state().segments.closed]) {
       if (endOffset <= this.#clearedTo || endOffset > end) continue;
-      await storage.delete({ from: baseOffset, to: endOffset });
+      const target = destructionTarget('records', log, { startOffset: baseOffset, endOffset });
+      await storage.delete(
+        { from: baseOffset, to: endOffset },
+        requirePermit(target, { kind: 'held-elsewhere', copies }),
+      );
     }
     this.#clearedTo = end;
   }

@@ -3,7 +3,7 @@ import { MemoryObjects } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG } from '../index.js';
 import type { PartitionLog } from '../index.js';
 import { OFFSETS_PER_EPOCH } from '../recovery/log-losses.js';
-import { batchOf, markerOf, ORDERS, readAll, valuesOf, World } from '../test-support.js';
+import { batchOf, markerOf, ORDERS, permitFor, readAll, valuesOf, World } from '../test-support.js';
 
 const CONFIG = { ...DEFAULT_LOG_CONFIG, segmentBytes: 300, remoteStorageEnable: true, localRetentionBytes: 0 };
 const EPOCH = 9;
@@ -55,9 +55,9 @@ test.each([0, 7])('a disk with %i records recovers all tiered ones, and changes 
 test('recovery starts at the oldest object, and ignores a history that an election replaced', async () => {
   const old = await lost.open(CONFIG);
   await fill(old, 30, 1);
-  await old.deleteRecordsBefore(6);
+  await old.deleteRecordsBefore(6, permitFor(old));
   await upload(old);
-  await old.truncateTo(12);
+  await old.truncateTo(12, permitFor(old));
   await fill(old, 7, 2);
   const values = await readAll(old, 6, { maxOffset: await upload(old) });
   const log = await acceptLoss();

@@ -46,11 +46,11 @@ export async function recoverFromTier(
   const span = { baseOffset: Math.max(logStartOffset, localStartOffset), endOffset: local.endOffset };
   const copies = [{ holder: 'tiered storage', id: partitionDataId(log), startOffset: part.logStartOffset, endOffset }];
   const hasSameHistory = local.epochs.at(-1)?.leaderEpoch === new LeaderEpochs(part.epochs).epochAt(span.endOffset - 1);
-  const mayReplace =
-    endOffset > local.endOffset &&
-    (span.baseOffset >= span.endOffset ||
-      (hasSameHistory && new LogDestruction(log, rule).permit(span, { kind: 'held-elsewhere', copies }) !== undefined));
-  const unused = objects.filter((one) => one.endOffset > (mayReplace ? endOffset : local.endOffset));
+  const mayReplace = endOffset > local.endOffset && (span.baseOffset >= span.endOffset || hasSameHistory);
+  const permit = mayReplace
+    ? new LogDestruction(log, rule).permit(span, { kind: 'held-elsewhere', copies })
+    : undefined;
+  const unused = objects.filter((one) => one.endOffset > (permit === undefined ? local.endOffset : endOffset));
   if (unused.length > 0) {
     logger.warn('Ignoring tiered objects that do not continue the recovered log', {
       partition,
@@ -59,12 +59,12 @@ export async function recoverFromTier(
       action: 'copy them if you need their records; they are deleted once the log start offset passes them',
     });
   }
-  if (!mayReplace) return localStartOffset;
+  if (permit === undefined) return localStartOffset;
 
   await storage.checkpoint({ localStartOffset: endOffset });
-  await storage.restartAt(part.logStartOffset);
+  await storage.restartAt(part.logStartOffset, permit);
   for (const entries of segmentEndsOf(part)) {
-    await storage.rewrite(entries);
+    await storage.rewriteSegmentEnds(entries);
     await storage.sync();
   }
   logger.info('Recovered a partition log from tiered storage', { partition, from: part.logStartOffset, to: endOffset });

@@ -76,9 +76,12 @@ export class RemoteStore implements RemoteSegments {
     return index !== undefined && decodeIndex(index) !== undefined;
   }
 
-  async delete(segment: RemoteSegment, { target }: DestructionPermit): Promise<void> {
-    assert(segment.endOffset <= (target.endOffset ?? Infinity), 'a permit must cover the object that is deleted');
-    await this.#counted('delete', () => this.options.objects.delete(segment.name));
+  async delete(segment: RemoteSegment, permit: DestructionPermit): Promise<void> {
+    assert(
+      segment.endOffset <= (permit.target.endOffset ?? Infinity),
+      'a permit must cover the object that is deleted',
+    );
+    await this.#counted('delete', () => this.options.objects.delete(segment.name, permit));
     this.#indexes.delete(segment.name);
   }
 

@@ -8,7 +8,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { AbortedSegment, AbortedTransaction, OpenTransaction } from '../append/log-transactions.js';
 import { decodeSegmentEnd, encodeSegmentEnd, SUMMARIES } from '../segments/segment-end.js';
 import type { SegmentEnd } from '../segments/segment-end.js';
-import type { LogEntry } from '../storage/log-storage.js';
+import type { SegmentEndEntry } from '../storage/log-storage.js';
 
 export interface RemotePart extends Pick<SegmentEnd, 'segments' | 'epochs' | 'producers'> {
   readonly logStartOffset: number;
@@ -39,10 +39,10 @@ export function decodeRemotePart(encoded: Uint8Array): RemotePart {
 }
 
 /** Yields the writes that store one segment end for each remote segment, in order. Only the last end has producers. */
-export function* segmentEndsOf(part: RemotePart): Generator<readonly LogEntry[], void, undefined> {
+export function* segmentEndsOf(part: RemotePart): Generator<readonly SegmentEndEntry[], void, undefined> {
   const pending = part.aborted.toSorted((a, b) => b.lastOffset - a.lastOffset);
   const withAborted: AbortedSegment[] = [];
-  let entries: LogEntry[] = [];
+  let entries: SegmentEndEntry[] = [];
   for (const [index, { endOffset }] of part.segments.entries()) {
     const aborted = pending.splice(pending.findLastIndex(({ lastOffset }) => lastOffset >= endOffset) + 1).reverse();
     const firstOffset = aborted.reduce((lowest, one) => Math.min(lowest, one.firstOffset), endOffset);

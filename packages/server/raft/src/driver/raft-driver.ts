@@ -442,8 +442,8 @@ export class RaftDriver implements RaftNode {
     const received = group.snapshot && this.#receiver.take(group.snapshot);
     const { guard, storage } = this.parts;
     await this.#writeQueue.push(async () => {
-      await guard.admit(group, storage.lastIndex);
-      if (this.#state !== 'failed') await storage.persist(group, received);
+      const permit = await guard.admit(group, storage.lastIndex);
+      if (this.#state !== 'failed') await storage.persist(group, received, permit);
     });
     if (this.#state !== 'running') return;
     this.#onPersisted(group);

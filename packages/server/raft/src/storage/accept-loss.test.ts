@@ -1,4 +1,4 @@
-import { SeededRandom, silentLogger } from '@barnabas/common';
+import { DISPOSABLE, requirePermit, SeededRandom, silentLogger } from '@barnabas/common';
 import { MemoryStoreFactory } from '@barnabas/store';
 import type { MemoryStore } from '@barnabas/store';
 import type { Entry } from '../core/index.js';
@@ -6,6 +6,11 @@ import { acceptLoss } from './accept-loss.js';
 import { formatStore } from './format.js';
 import * as layout from './layout.js';
 import { RaftStorage } from './raft-storage.js';
+
+const PERMIT = requirePermit(
+  { kind: 'raft-log', name: 'log', id: 'log' },
+  { kind: 'never-committed', committedEndOffset: 0 },
+);
 
 const SELF = { id: 7, directoryId: 'seventh-disk', endpoint: 'host-7:7800' };
 const IDENTITY = { clusterId: 'castle', nodeId: 7 };
@@ -22,7 +27,7 @@ async function setUp(...others: readonly (typeof SELF)[]): Promise<void> {
     (index): Entry => ({ index, term: 2, kind: 'command', command: Buffer.from('x') }),
   );
   const hardState = { term: 3, votedFor: 7 };
-  await storage.persist({ snapshot: undefined, entries, hardState, messages: [] }, undefined);
+  await storage.persist({ snapshot: undefined, entries, hardState, messages: [] }, undefined, PERMIT);
 }
 
 const indexesAfterStart = async () =>
@@ -36,14 +41,14 @@ describe('accepting a loss on the only voter', () => {
     await setUp();
     await damage();
     await expect(indexesAfterStart()).rejects.toMatchObject({ message: expect.stringContaining('accept-loss') });
-    expect(await acceptLoss(store)).toMatchObject({ lastIndex: 2 });
+    expect(await acceptLoss(store, DISPOSABLE.temporary)).toMatchObject({ lastIndex: 2 });
     expect(await indexesAfterStart()).toEqual([1, 2]);
   });
 
   it('accept-loss recovers a lost term from the last log entry', async () => {
     await setUp();
     await store.write([{ type: 'del', key: layout.HARD_STATE_KEY }], { sync: true });
-    await acceptLoss(store);
+    await acceptLoss(store, DISPOSABLE.temporary);
     const { recovered } = await RaftStorage.open(store, IDENTITY, silentLogger);
     expect(recovered.hardState).toEqual({ term: 2, votedFor: undefined });
   });
@@ -52,7 +57,7 @@ describe('accepting a loss on the only voter', () => {
 it('accept-loss is rejected if the quorum has several voters, and changes nothing', async () => {
   await setUp({ id: 8, directoryId: 'eighth-disk', endpoint: 'host-8:7800' });
   await store.write([{ type: 'del', key: layout.entryKey(3) }], { sync: true });
-  await expect(acceptLoss(store)).rejects.toMatchObject({
+  await expect(acceptLoss(store, DISPOSABLE.temporary)).rejects.toMatchObject({
     errorName: 'INVALID_REQUEST',
     message: expect.stringContaining('rejoins automatically'),
   });

@@ -3,7 +3,9 @@
  * operator has accepted the loss. With other voters this is unnecessary and unsafe: a voter that lost acknowledged
  * entries must not rejoin with the same identity.
  */
+import type { Permit } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
+import { deletion } from '@barnabas/store';
 import type { KeyValueStore } from '@barnabas/store';
 import { decodeConfiguration, isMembershipChange } from '../core/index.js';
 import type { Entry, HardState, SnapshotMark } from '../core/index.js';
@@ -23,7 +25,7 @@ const READ_BYTES = 1 << 20;
 const AFTER_ENTRIES = Buffer.from('f');
 
 /** Rejects with INVALID_REQUEST if there are other voters, and KAFKA_STORAGE_ERROR if the log is unrecoverable. */
-export async function acceptLoss(store: KeyValueStore): Promise<AcceptedLoss> {
+export async function acceptLoss(store: KeyValueStore, permit: Permit): Promise<AcceptedLoss> {
   const identity = await readIdentity(store);
   if (identity === undefined) throw damaged('the node identity is missing');
   const snapshot = await store.get(layout.SNAPSHOT_KEY);
@@ -46,7 +48,7 @@ export async function acceptLoss(store: KeyValueStore): Promise<AcceptedLoss> {
   const hardState = isTermIntact ? stored : { term: lastMark.term, votedFor: undefined };
   await store.write(
     [
-      ...unusable.map((key) => ({ type: 'del', key }) as const),
+      ...unusable.map((key) => deletion(key, permit)),
       { type: 'put', key: layout.HARD_STATE_KEY, value: layout.encodeHardState(hardState) },
     ],
     { sync: true },

@@ -2,7 +2,9 @@
  * Starts a quorum from an existing state instead of an empty one, and marks the stores of the quorum that it replaces.
  * Protocol: docs/protocols/metadata.md, section 10.
  */
+import { DISPOSABLE } from '@barnabas/common';
 import type { Random } from '@barnabas/common';
+import { deletion } from '@barnabas/store';
 import type { KeyValueStore } from '@barnabas/store';
 import { formatStore, randomDirectoryId } from './format.js';
 import * as layout from './layout.js';
@@ -59,7 +61,7 @@ export async function readFormerControllers(store: KeyValueStore): Promise<reado
 }
 
 export function forgetFormerControllers(store: KeyValueStore): Promise<void> {
-  return store.write([{ type: 'del', key: FORMER_CONTROLLERS_KEY }], { sync: true });
+  return store.write([deletion(FORMER_CONTROLLERS_KEY, DISPOSABLE.temporary)], { sync: true });
 }
 
 /** The id is stored apart from the log, because a restarted node does not know which of its entries are committed. */

@@ -5,7 +5,8 @@
  * has forgotten, and can help to elect a leader that lacks committed entries. This log may then be their last copy. So
  * the commit index is stored, shortly after it advances, and the log is set aside before an entry up to it is replaced.
  */
-import type { DestructionRule } from '@barnabas/common';
+import { decideDestruction } from '@barnabas/common';
+import type { DestructionPermit, DestructionRule } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { KeyValueStore } from '@barnabas/store';
 import type { PersistGroup } from '../core/index.js';
@@ -50,19 +51,20 @@ export class OverwriteGuard {
   }
 
   /** Resolves once the group may be written to a log that ends at `lastIndex`. */
-  async admit({ snapshot, entries }: PersistGroup, lastIndex: number): Promise<void> {
+  async admit({ snapshot, entries }: PersistGroup, lastIndex: number): Promise<DestructionPermit> {
     const { clusterId, rule, setAside } = this.options;
     const startOffset = snapshot?.index ?? entries[0]?.index ?? Infinity;
-    if (startOffset > lastIndex) return;
-    const decision = rule.decide(
+    const decision = decideDestruction(
       { kind: 'raft-log', name: 'the metadata log', id: clusterId, startOffset, endOffset: lastIndex + 1 },
       { kind: 'never-committed', committedEndOffset: this.#commitIndex + 1 },
     );
-    if (decision.verdict === 'destroy') return;
+    if (startOffset <= lastIndex) rule.record(decision);
+    if (decision.verdict === 'destroy') return decision;
     if (setAside === undefined) {
       throw new BarnabasError('KAFKA_STORAGE_ERROR', `The leader lacks committed entry ${startOffset}: ${ADVICE}`);
     }
-    rule.reportSetAside(decision, await setAside(), ADVICE);
+    const permit = rule.reportSetAside(decision, await setAside(), ADVICE);
     await this.storeCommitIndex(startOffset - 1);
+    return permit;
   }
 }

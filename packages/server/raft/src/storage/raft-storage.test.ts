@@ -1,4 +1,4 @@
-import { present, SeededRandom, silentLogger } from '@barnabas/common';
+import { present, requirePermit, SeededRandom, silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { MemoryStoreFactory } from '@barnabas/store';
 import type { MemoryStore } from '@barnabas/store';
@@ -9,6 +9,11 @@ import type { Configuration, Entry, PersistGroup, SnapshotMark } from '../core/i
 import { directoryIdOf, formatStore } from './format.js';
 import * as layout from './layout.js';
 import { RaftStorage } from './raft-storage.js';
+
+const PERMIT = requirePermit(
+  { kind: 'raft-log', name: 'log', id: 'log' },
+  { kind: 'never-committed', committedEndOffset: 0 },
+);
 
 const IDENTITY = { clusterId: 'castle', nodeId: 7 };
 const VOTERS = [
@@ -138,7 +143,7 @@ describe('RaftStorage', () => {
     const { storage } = await open();
     const write = jest.spyOn(store, 'write');
     const entries = [entry(1, 1), entry(2, 1)];
-    await storage.persist(group({ entries, hardState: { term: 1, votedFor: 3 } }), undefined);
+    await storage.persist(group({ entries, hardState: { term: 1, votedFor: 3 } }), undefined, PERMIT);
     expect(write).toHaveBeenCalledTimes(1);
     expect(write).toHaveBeenCalledWith(expect.anything(), { sync: true });
     const { recovered } = await crashAndOpen();
@@ -159,6 +164,7 @@ describe('RaftStorage', () => {
     const persisting = storage.persist(
       group({ entries: [entry(1, 1)], hardState: { term: 1, votedFor: 3 } }),
       undefined,
+      PERMIT,
     );
     await expect(persisting).rejects.toThrow('the sync failed');
     await store.close();
@@ -171,7 +177,7 @@ describe('RaftStorage', () => {
   it('Raft storage deletes the entries that a snapshot replaces only once the snapshot is durable', async () => {
     const { storage } = await open();
     const entries = [1, 2, 3].map((index) => entry(index, 1));
-    await storage.persist(group({ entries, hardState: { term: 1, votedFor: 3 } }), undefined);
+    await storage.persist(group({ entries, hardState: { term: 1, votedFor: 3 } }), undefined, PERMIT);
     const created = await stage(storage, { index: 2, term: 1 }, ['image']);
     jest.spyOn(store, 'write').mockImplementationOnce(async (operations) => {
       await store.write(operations, { sync: false });
@@ -198,11 +204,11 @@ describe('RaftStorage', () => {
   it('Raft storage replaces the tail of the log with a shorter one', async () => {
     const { storage } = await open();
     const first = [1, 2, 3, 4, 5].map((index) => entry(index, 1));
-    await storage.persist(group({ entries: first, hardState: { term: 2, votedFor: undefined } }), undefined);
-    await storage.persist(group({ entries: [entry(3, 2)] }), undefined);
+    await storage.persist(group({ entries: first, hardState: { term: 2, votedFor: undefined } }), undefined, PERMIT);
+    await storage.persist(group({ entries: [entry(3, 2)] }), undefined, PERMIT);
     const { recovered, storage: again } = await crashAndOpen();
     expect(recovered.entries).toEqual([entry(1, 1), entry(2, 1), entry(3, 2)]);
-    await again.persist(group({ entries: [entry(2, 2)] }), undefined);
+    await again.persist(group({ entries: [entry(2, 2)] }), undefined, PERMIT);
     expect((await crashAndOpen()).recovered.entries).toEqual([entry(1, 1), entry(2, 2)]);
   });
 
@@ -210,7 +216,7 @@ describe('RaftStorage', () => {
     beforeEach(async () => {
       const { storage } = await open();
       const entries = [1, 2, 3, 4].map((index) => entry(index, 1));
-      await storage.persist(group({ entries, hardState: { term: 1, votedFor: 7 } }), undefined);
+      await storage.persist(group({ entries, hardState: { term: 1, votedFor: 7 } }), undefined, PERMIT);
     });
 
     it('Raft storage truncates a torn last entry, with a warning', async () => {
@@ -222,7 +228,7 @@ describe('RaftStorage', () => {
         const { recovered: next, storage } = await crashAndOpen();
         expect(next.entries).toHaveLength(3);
         expect(warnings).toHaveLength(1);
-        await storage.persist(group({ entries: [entry(4, 1)] }), undefined);
+        await storage.persist(group({ entries: [entry(4, 1)] }), undefined, PERMIT);
         warnings = [];
       }
     });
@@ -230,7 +236,7 @@ describe('RaftStorage', () => {
     it('Raft storage truncates a torn last membership change like any other entry', async () => {
       const command = Buffer.from(encodeConfiguration(FIRST));
       const { storage } = await open();
-      await storage.persist(group({ entries: [{ index: 5, term: 1, kind: 'remove', command }] }), undefined);
+      await storage.persist(group({ entries: [{ index: 5, term: 1, kind: 'remove', command }] }), undefined, PERMIT);
       store.disk.corrupt(layout.entryKey(5), (value) => value.subarray(0, value.length - 1));
       expect((await open()).recovered.entries).toHaveLength(4);
       expect(warnings).toHaveLength(1);
@@ -281,7 +287,7 @@ describe('RaftStorage', () => {
     beforeEach(async () => {
       ({ storage } = await open());
       const entries = [1, 2, 3, 4, 5].map((index) => entry(index, 1));
-      await storage.persist(group({ entries, hardState: { term: 1, votedFor: 7 } }), undefined);
+      await storage.persist(group({ entries, hardState: { term: 1, votedFor: 7 } }), undefined, PERMIT);
     });
 
     it('a local snapshot survives a crash once it is made the current snapshot, and replaces the entries it covers', async () => {
@@ -324,7 +330,7 @@ describe('RaftStorage', () => {
     it('a snapshot from the leader and the entries after it replace the whole log', async () => {
       const received = await stage(storage, { index: 4, term: 2 }, ['from afar']);
       const parts = { snapshot: received.mark, entries: [entry(5, 2)], hardState: { term: 2, votedFor: undefined } };
-      await storage.persist(group(parts), received);
+      await storage.persist(group(parts), received, PERMIT);
       const { recovered, storage: again } = await crashAndOpen();
       expect(recovered).toEqual({ ...parts, configuration: FIRST, entries: [entry(5, 2)] });
       expect(await collect(again.readSnapshot().records)).toEqual(['from afar']);
@@ -333,7 +339,7 @@ describe('RaftStorage', () => {
     it('a snapshot from the leader discards old entries after its index', async () => {
       const received = await stage(storage, { index: 4, term: 2 }, []);
       const parts = { snapshot: received.mark, hardState: { term: 2, votedFor: undefined } };
-      await storage.persist(group(parts), received);
+      await storage.persist(group(parts), received, PERMIT);
       expect((await crashAndOpen()).recovered.entries).toEqual([]);
     });
 

@@ -9,14 +9,15 @@
  *   RS4  a snapshot is kept until its last reader finishes, even if newer snapshots replace it
  * See layout.ts for the byte layout and recovery.ts for startup.
  */
-import { assert } from '@barnabas/common';
-import type { Logger } from '@barnabas/common';
+import { assert, DISPOSABLE } from '@barnabas/common';
+import type { DestructionPermit, Logger } from '@barnabas/common';
+import { deletion } from '@barnabas/store';
 import type { KeyValueStore, StoreOperation } from '@barnabas/store';
 import type { Configuration, PersistGroup, RecoveredState, SnapshotMark } from '../core/index.js';
 import type { StoredSnapshot } from '../types.js';
 import * as layout from './layout.js';
 import type { Identity, SnapshotPointer } from './layout.js';
-import { damaged, recover, intact } from './recovery.js';
+import { compactedEntries, damaged, intact, recover } from './recovery.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 
 const READ_BYTES = 1 << 18;
@@ -74,8 +75,8 @@ export class RaftStorage {
     return new SnapshotWriter(this.store, this.#nextSnapshotId++, mark, configuration, chunkBytes);
   }
 
-  /** Persists a group. `received` is the content of its snapshot, if it has one. */
-  async persist(group: PersistGroup, received: SnapshotPointer | undefined): Promise<void> {
+  /** Persists a group. `received` is the content of its snapshot, if it has one. `permit` is for the entries that it replaces. */
+  async persist(group: PersistGroup, received: SnapshotPointer | undefined, permit: DestructionPermit): Promise<void> {
     const operations: StoreOperation[] = [];
     let lastIndex = this.#lastIndex;
     if (group.snapshot !== undefined) {
@@ -84,7 +85,8 @@ export class RaftStorage {
       assert(isMatch, "the content of a write group's snapshot must be on disk", { index, term });
       operations.push(putPointer(received));
       // Remove the old log's entries after the snapshot, so they do not become part of the new log.
-      for (let index = received.mark.index + 1; index <= lastIndex; index++) operations.push(removeEntry(index));
+      for (let index = received.mark.index + 1; index <= lastIndex; index++)
+        operations.push(deletion(layout.entryKey(index), permit));
       lastIndex = received.mark.index;
     }
     const first = group.entries[0];
@@ -93,7 +95,8 @@ export class RaftStorage {
     }
     if (first !== undefined) {
       const newLastIndex = first.index + group.entries.length - 1;
-      for (let index = newLastIndex + 1; index <= lastIndex; index++) operations.push(removeEntry(index));
+      for (let index = newLastIndex + 1; index <= lastIndex; index++)
+        operations.push(deletion(layout.entryKey(index), permit));
       lastIndex = newLastIndex;
     }
     if (group.hardState !== undefined) {
@@ -123,15 +126,15 @@ export class RaftStorage {
 
   /** Removes the entries that the current snapshot covers. Safe during other writes, which never touch them. */
   async removeCompacted(): Promise<void> {
-    const range = { gte: layout.entryKey(0), lt: layout.entryKey(this.#pointer.mark.index + 1) };
-    await this.store.clear(range);
+    const { range, permit } = compactedEntries(this.#pointer);
+    await this.store.clear(range, permit);
     await this.store.compactRange(range);
   }
 
   /** Removes the content of a snapshot other than the current one. */
   async remove({ id }: { readonly id: number }): Promise<void> {
     if (this.#readers.has(id)) this.#pendingDeletion.add(id);
-    else await this.store.clear({ gte: layout.chunkKey(id, 0), lt: layout.chunkKey(id + 1, 0) });
+    else await this.store.clear({ gte: layout.chunkKey(id, 0), lt: layout.chunkKey(id + 1, 0) }, DISPOSABLE.derived);
   }
 
   async *#readRecords(pointer: SnapshotPointer): AsyncGenerator<readonly Buffer[], void, undefined> {
@@ -172,8 +175,4 @@ export class RaftStorage {
 
 function putPointer(pointer: SnapshotPointer): StoreOperation {
   return { type: 'put', key: layout.SNAPSHOT_KEY, value: layout.encodeSnapshotPointer(pointer) };
-}
-
-function removeEntry(index: number): StoreOperation {
-  return { type: 'del', key: layout.entryKey(index) };
 }

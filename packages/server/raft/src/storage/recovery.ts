@@ -9,9 +9,11 @@
  *   any other inconsistency              rejected. Dropping an acknowledged entry could let a majority
  *                                        forget it, so the operator must replace the node's disk.
  */
+import { DISPOSABLE, requirePermit } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import type { Logger } from '@barnabas/common';
-import type { KeyValueStore } from '@barnabas/store';
+import type { DestructionPermit, Logger } from '@barnabas/common';
+import { deletion } from '@barnabas/store';
+import type { KeyRange, KeyValueStore } from '@barnabas/store';
 import type { Entry, HardState, SnapshotMark } from '../core/index.js';
 import * as layout from './layout.js';
 import type { Damage, Identity, SnapshotPointer } from './layout.js';
@@ -56,12 +58,26 @@ export async function recover(
   const pointer = await readValue(store, layout.SNAPSHOT_KEY, layout.decodeSnapshotPointer, 'the snapshot');
   if (pointer === undefined) throw damaged('the snapshot pointer is missing');
   const nextSnapshotId = await removeOtherChunks(store, pointer);
-  await store.clear({ gte: layout.entryKey(0), lt: layout.entryKey(pointer.mark.index + 1) });
+  const { range, permit } = compactedEntries(pointer);
+  await store.clear(range, permit);
   const entries = await readEntries(store, pointer.mark, logger);
   const lastTerm = entries.at(-1)?.term ?? pointer.mark.term;
   if (lastTerm > (hardState?.term ?? 0))
     throw damaged(`the stored term is lower than the log's last term, ${lastTerm}`);
   return { hardState: hardState ?? NO_HARD_STATE, pointer, entries, nextSnapshotId, identity };
+}
+
+/** The entries that a stored snapshot holds. */
+export function compactedEntries({ mark }: SnapshotPointer): {
+  readonly range: KeyRange;
+  readonly permit: DestructionPermit;
+} {
+  const [id, endOffset] = ['raft-log', mark.index + 1];
+  const permit = requirePermit(
+    { kind: 'raft-log', name: 'the metadata log', id, endOffset },
+    { kind: 'held-elsewhere', copies: [{ holder: 'the snapshot', id, endOffset }] },
+  );
+  return { range: { gte: layout.entryKey(0), lt: layout.entryKey(endOffset) }, permit };
 }
 
 async function checkIdentity(
@@ -88,8 +104,8 @@ async function checkIdentity(
 }
 
 async function removeOtherChunks(store: KeyValueStore, pointer: SnapshotPointer): Promise<number> {
-  await store.clear({ gte: layout.chunkKey(0, 0), lt: layout.chunkKey(pointer.id, 0) });
-  await store.clear({ gte: layout.chunkKey(pointer.id + 1, 0), lt: AFTER_CHUNKS });
+  await store.clear({ gte: layout.chunkKey(0, 0), lt: layout.chunkKey(pointer.id, 0) }, DISPOSABLE.derived);
+  await store.clear({ gte: layout.chunkKey(pointer.id + 1, 0), lt: AFTER_CHUNKS }, DISPOSABLE.temporary);
   return pointer.id + 1;
 }
 
@@ -111,7 +127,7 @@ async function readEntries(store: KeyValueStore, snapshot: SnapshotMark, logger:
       index: layout.indexOfEntryKey(torn),
       action: 'none; the entry had not been acknowledged',
     });
-    await store.write([{ type: 'del', key: torn }], { sync: true });
+    await store.write([deletion(torn, DISPOSABLE.unreadable)], { sync: true });
   }
   return entries;
 }

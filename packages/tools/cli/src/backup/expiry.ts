@@ -5,10 +5,11 @@
  *   BAK3  a generation is kept for `keepMs` after its successor was taken, by the clocks of both of the last two backups
  * Protocol: docs/protocols/backup.md.
  */
-import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { decideDestruction } from '@barnabas/common';
-import type { DestructionPermit, DestructionReason } from '@barnabas/common';
+import type { DestructionReason } from '@barnabas/common';
+import { removePathSync } from '@barnabas/common/file-removal';
 import { syncPath } from '@barnabas/common/file-sync';
 import { manifestName, SEGMENTS } from './backup-directory.js';
 import type { BackupDirectory } from './backup-directory.js';
@@ -38,7 +39,7 @@ export async function expireGenerations(directory: BackupDirectory): Promise<str
   });
   const removeIf = (name: string, reason: DestructionReason): boolean => {
     const decision = decideDestruction({ kind: 'backup', name: directory.pathOf(name), id: name }, reason);
-    if (decision.verdict === 'destroy') remove(decision);
+    if (decision.verdict === 'destroy') removePathSync(decision.target.name, decision, { recursive: true });
     return decision.verdict === 'destroy';
   };
   const notes: string[] = [];
@@ -70,8 +71,4 @@ export async function expireGenerations(directory: BackupDirectory): Promise<str
     );
   }
   return notes;
-}
-
-function remove({ target }: DestructionPermit): void {
-  rmSync(target.name, { recursive: true, force: true });
 }

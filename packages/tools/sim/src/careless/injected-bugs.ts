@@ -1,5 +1,6 @@
 /** Injected bugs in the rules for destruction, for identity, and for recovery commands. */
 import type { RecoveryPlan, RecoveryPlanOptions } from '@barnabas/controller';
+import { requestedBelow } from '@barnabas/log';
 import { emptyImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
@@ -50,7 +51,13 @@ export const CARELESS_BUGS: readonly CarelessBug[] = [
     description: 'a broker deletes the replicas that the controllers have forgotten',
     caughtBy: ['last-copy'],
     actions: ['wipeController'],
-    logs: (logs) => withOverrides(logs, { deleteLog: (topicId, partition) => logs.deleteLog(topicId, partition) }),
+    logs: (logs) =>
+      withOverrides(logs, {
+        deleteLog: (topicId, partition) =>
+          logs.deleteLog(topicId, partition, {
+            permit: requestedBelow({ topic: '', topicId, partition }, 'DeleteRecords', Infinity),
+          }),
+      }),
   },
   {
     name: 'assume-topic-deletion',

@@ -13,6 +13,7 @@
  *     any other corruption, and the neighboring values remain readable.
  */
 import { createHmac } from 'node:crypto';
+import type { Permit } from '@barnabas/common';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from '../../types.js';
 import type { DataKey, MasterKeys } from './master-keys.js';
 import { ValueCipher } from './value-cipher.js';
@@ -119,8 +120,8 @@ export class EncryptedStore implements KeyValueStore {
     return this.#store.sync();
   }
 
-  async clear(range: KeyRange): Promise<void> {
-    return this.#runSerialized(() => this.#store.clear(withoutDataKey(range)));
+  async clear(range: KeyRange, permit: Permit): Promise<void> {
+    return this.#runSerialized(() => this.#store.clear(withoutDataKey(range), permit));
   }
 
   async compactRange(range: KeyRange): Promise<void> {

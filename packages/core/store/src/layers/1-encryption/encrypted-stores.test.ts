@@ -2,7 +2,7 @@
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SeededRandom } from '@barnabas/common';
+import { DISPOSABLE, SeededRandom } from '@barnabas/common';
 import { EncryptedStores, levelStoreFactory, MasterKeys, MemoryStoreFactory } from '../../index.js';
 import type { KeyValueStore, StoreFactory } from '../../index.js';
 
@@ -60,7 +60,7 @@ it('an encrypted store leaves no value on disk in clear text after writes, compa
     await store.write([put('a', `${SECRET}, again`)], { sync: true });
     await factory.copy(location, join(root, 'copy'));
   });
-  await factory.salvage(location);
+  await factory.salvage(location, { permit: DISPOSABLE.unreadable });
   expect(await isOnDisk(SECRET)).toBe(false);
   // Control: the search does find clear text.
   await using(levelStoreFactory, (store) => store.write([put('z', SECRET)], { sync: true }));
@@ -215,6 +215,6 @@ it('an encrypted store loses no more data to corruption than an unencrypted one'
     kind: 'corrupt',
     neighbours: { after: { key: Buffer.from('k0'), value: Buffer.from('value 0') } },
   });
-  await stores(FIRST).salvage(location);
+  await stores(FIRST).salvage(location, { permit: DISPOSABLE.unreadable });
   expect(await all(stores(FIRST))).toEqual([0, 1, 2, 3, 4, 5, 6, 7].map((at) => `k${at}=value ${at}`));
 });

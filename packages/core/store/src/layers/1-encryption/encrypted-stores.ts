@@ -4,6 +4,7 @@
  *
  * Without master keys, plaintext stores are returned unchanged and encrypted stores are rejected.
  */
+import type { Permit } from '@barnabas/common';
 import { StoreError } from '../../errors.js';
 import type { KeyValueStore, OpenOptions, SalvageOptions, StoreFactory } from '../../types.js';
 import { DATA_KEY, EncryptedStore, FIRST_KEY } from './encrypted-store.js';
@@ -48,11 +49,11 @@ export class EncryptedStores extends StoreLayer {
     return this.#encrypted(location, await this.below.openReadOnly(location), () => undefined);
   }
 
-  override destroy(location: string): Promise<void> {
-    return this.#runExclusive([location], () => this.below.destroy(location));
+  override destroy(location: string, permit: Permit): Promise<void> {
+    return this.#runExclusive([location], () => this.below.destroy(location, permit));
   }
 
-  override async salvage(location: string, options?: SalvageOptions): Promise<void> {
+  override async salvage(location: string, options: SalvageOptions): Promise<void> {
     await this.#runExclusive([location], async () => this.below.salvage(location, options));
   }
 

@@ -2,7 +2,7 @@
 import { appendFile, mkdtemp, open, readdir, rm, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { deferred, MemoryBudget, SeededRandom, VirtualTime } from '@barnabas/common';
+import { deferred, DISPOSABLE, MemoryBudget, SeededRandom, VirtualTime } from '@barnabas/common';
 import * as fc from 'fast-check';
 import {
   findJournal,
@@ -173,7 +173,7 @@ describe('a journal in memory, with simulated crashes', () => {
               const other = await world.stores.open(at(one.store));
               await other.write([put(999_999, 'another')], SYNCED);
               await other.close();
-              await world.stores.destroy(at(one.store));
+              await world.stores.destroy(at(one.store), DISPOSABLE.temporary);
               await world.stores.rename('/d/aside', at(one.store));
             } else if (one.do === 'evict') {
               await world.stores.maintain();

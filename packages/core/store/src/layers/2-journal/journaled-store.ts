@@ -15,6 +15,7 @@
  *   SE3  a put that the previous process may not have synced is journaled again before the store resumes.
  */
 import { deferred, toError } from '@barnabas/common';
+import type { Permit } from '@barnabas/common';
 import { StoreError } from '../../errors.js';
 import { copyOf, sizeOf } from '../../operations.js';
 import type { Entry, KeyRange, KeyValueStore, ReadOptions, StoreOperation, WriteOptions } from '../../types.js';
@@ -194,11 +195,11 @@ export class JournaledStore implements KeyValueStore {
     this.#syncedAppends = unsynced;
   }
 
-  async clear(range: KeyRange): Promise<void> {
+  async clear(range: KeyRange, permit: Permit): Promise<void> {
     this.#checkUsable();
     const { lowestKey } = this.backlog;
     if (lowestKey !== undefined && (range.lt === undefined || lowestKey.compare(range.lt) < 0)) await this.#settle();
-    await this.#writeUnsynced((store) => store.clear(range));
+    await this.#writeUnsynced((store) => store.clear(range, permit));
   }
 
   async compactRange(range: KeyRange): Promise<void> {

@@ -8,7 +8,7 @@
  * ask for flushes.
  */
 import { ShrinkableMemory } from '@barnabas/common';
-import type { MemoryBudget } from '@barnabas/common';
+import type { MemoryBudget, Permit } from '@barnabas/common';
 import { StoreError } from '../../errors.js';
 import type { KeyValueStore, OpenOptions, SalvageOptions } from '../../types.js';
 import { FlushSchedule } from './flush-schedule.js';
@@ -178,14 +178,14 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
     return this.#whileClosed(location, (database) => database.discard());
   }
 
-  override destroy(location: string): Promise<void> {
+  override destroy(location: string, permit: Permit): Promise<void> {
     return this.#whileClosed(location, async (database) => {
       await database.discard();
-      await this.below.destroy(location);
+      await this.below.destroy(location, permit);
     });
   }
 
-  override salvage(location: string, options?: SalvageOptions): Promise<void> {
+  override salvage(location: string, options: SalvageOptions): Promise<void> {
     return this.#whileClosed(location, async (database) => {
       database.forgetFiles();
       await this.below.salvage(location, options);

@@ -1,3 +1,4 @@
+import { DISPOSABLE } from '@barnabas/common';
 import { MemoryStoreFactory, ValueFileStores } from '../../index.js';
 
 test.each([
@@ -10,7 +11,7 @@ test.each([
     const put = { type: 'put', key: Buffer.of(key), value: Buffer.alloc(10_000, key) } as const;
     await store.write([put], { sync: true, appends: true, beginsStretch: [...firstKeys, 9].includes(key) });
   }
-  await store.clear({ lt: Buffer.of(2) });
+  await store.clear({ lt: Buffer.of(2) }, DISPOSABLE.temporary);
   await store.compactRange({});
   for (const key of [2, 3, 4]) expect((await store.get(Buffer.of(key)))?.[0]).toBe(key);
   await store.close();

@@ -64,7 +64,7 @@ export class LostValues {
   }
 
   /** Deletes all entries whose values are lost, durably. */
-  async drop({ beforeLosingEnd }: SalvageOptions = {}): Promise<void> {
+  async drop({ beforeLosingEnd }: Omit<SalvageOptions, 'permit'> = {}): Promise<void> {
     const [last] = (await this.store.readChunk({ reverse: true, limit: 1, chunkBytes: 1 })).entries;
     const lastPointer = last && pointerOf(last.value);
     if (lastPointer !== undefined && (await this.#isLost(lastPointer))) await beforeLosingEnd?.();

@@ -14,6 +14,7 @@
  * All other values stay in the database. That includes those written by compaction, which would otherwise leave gaps in
  * files.
  */
+import type { Permit } from '@barnabas/common';
 import { StoreError } from '../../errors.js';
 import { FailureLatch } from '../../failure-latch.js';
 import { copyOf, sizeOf } from '../../operations.js';
@@ -168,10 +169,12 @@ export class ValueFileStore implements KeyValueStore {
     });
   }
 
-  clear(range: KeyRange): Promise<void> {
+  clear(range: KeyRange, permit: Permit): Promise<void> {
     const { lt } = range;
     const isInFile = this.#isInCurrent((firstKey) => lt === undefined || Buffer.compare(lt, firstKey) > 0);
-    return this.#changeSerialized(isInFile, () => this.#store.clear(range).finally(() => void this.#unsynced++));
+    return this.#changeSerialized(isInFile, () =>
+      this.#store.clear(range, permit).finally(() => void this.#unsynced++),
+    );
   }
 
   compactRange(range: KeyRange): Promise<void> {

@@ -1,5 +1,6 @@
 /** Wraps a store factory so that large values are kept in separate files (value-file-store.ts). */
 import { ConcurrencyLimit } from '@barnabas/common';
+import type { Permit } from '@barnabas/common';
 import type { Disk, KeyValueStore, OpenOptions, SalvageOptions, StoreOperation, ValueFiles } from '../../types.js';
 import { levelStoreFactory } from '../4-leveldb/level-store-factory.js';
 import { ClosedAppends } from './appends-without-database.js';
@@ -91,13 +92,13 @@ export class ValueFileStores extends StoreLayer<Disk> {
     }
   }
 
-  override async destroy(location: string): Promise<void> {
+  override async destroy(location: string, permit: Permit): Promise<void> {
     await this.#endClosedAppends(location);
     this.#checked.delete(location);
-    return this.below.destroy(location);
+    return this.below.destroy(location, permit);
   }
 
-  override async salvage(location: string, options?: SalvageOptions): Promise<void> {
+  override async salvage(location: string, options: SalvageOptions): Promise<void> {
     await this.#endClosedAppends(location);
     await this.below.salvage(location, options);
     const files = this.below.valueFiles(location);

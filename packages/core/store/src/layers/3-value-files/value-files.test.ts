@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SeededRandom } from '@barnabas/common';
+import { DISPOSABLE, SeededRandom } from '@barnabas/common';
 import { ClassicLevel } from 'classic-level';
 import * as fc from 'fast-check';
 import { levelStoreFactory, MemoryStoreFactory, StoreError, ValueFileStores } from '../../index.js';
@@ -182,7 +182,7 @@ describe('value files in memory, with simulated crashes', () => {
             entries[found] = `${at}=new`;
             loose = 0;
           } else if (one.do === 'clear') {
-            await store.clear({ lt: keyOf(at) });
+            await store.clear({ lt: keyOf(at) }, DISPOSABLE.temporary);
             await store.compactRange({ lt: keyOf(at) });
             await store.sync();
             entries = entries.filter((entry) => number(entry) >= at);
@@ -208,7 +208,7 @@ describe('value files in memory, with simulated crashes', () => {
           expect(await contentOf(store)).toEqual(entries);
         }
         expect(await contentOf(store, { reverse: true })).toEqual([...entries].reverse());
-        await store.clear({});
+        await store.clear({}, DISPOSABLE.temporary);
         await store.compactRange({});
         expect(await contentOf(store)).toEqual([]);
         expect(await memory.valueFiles('/s').list()).toEqual([]);
@@ -246,7 +246,7 @@ describe('value files on disk', () => {
     expect(await filesOf()).toHaveLength(2);
     const reader = store.read({ chunkBytes: 1 });
     await reader.next();
-    await store.clear({ lt: keyOf(5) });
+    await store.clear({ lt: keyOf(5) }, DISPOSABLE.temporary);
     await store.compactRange({ lt: keyOf(5) });
     expect(await contentOf(store)).toEqual(values(5, 10));
     const seen: string[] = [];

@@ -2,6 +2,7 @@
 import { appendFile, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DISPOSABLE } from '@barnabas/common';
 import { levelStoreFactory } from '../../index.js';
 import { writeLog } from '../../files/write-ahead-log.js';
 
@@ -50,7 +51,7 @@ describe('a damaged database', () => {
       neighbours: { before: { key: Buffer.from(keyOf(19)) }, after: { key: Buffer.from(keyOf(21)) } },
     });
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
-    await levelStoreFactory.salvage(location);
+    await levelStoreFactory.salvage(location, { permit: DISPOSABLE.unreadable });
     expect(await keys()).toEqual(all(20));
     expect((await readdir(location)).filter((name) => name.endsWith('.damaged'))).toHaveLength(1);
   });
@@ -59,7 +60,7 @@ describe('a damaged database', () => {
     'a flipped bit in operation %d of a write that spans several blocks loses only that operation',
     async (lost) => {
       const store = await levelStoreFactory.open(location);
-      await store.clear({});
+      await store.clear({}, DISPOSABLE.temporary);
       const puts = all().map(
         (key) => ({ type: 'put', key: Buffer.from(key), value: Buffer.from(`new-${key}`.padStart(3000)) }) as const,
       );
@@ -71,7 +72,7 @@ describe('a damaged database', () => {
         ...(lost < COUNT - 1 && { after: { key: Buffer.from(keyOf(lost + 1)) } }),
       };
       await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt', neighbours });
-      await levelStoreFactory.salvage(location);
+      await levelStoreFactory.salvage(location, { permit: DISPOSABLE.unreadable });
       expect(await keys()).toEqual(all(lost));
     },
   );
@@ -85,7 +86,7 @@ describe('a damaged database', () => {
     expect(await keys()).toEqual(all());
     await damage();
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
-    await levelStoreFactory.salvage(location);
+    await levelStoreFactory.salvage(location, { permit: DISPOSABLE.unreadable });
     expect(await keys()).toEqual(all());
   });
 
@@ -97,7 +98,7 @@ describe('a damaged database', () => {
       bytes.writeUInt8(bytes.readUInt8(at) ^ 2, at);
       await writeFile(path, bytes);
       await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
-      await levelStoreFactory.salvage(location);
+      await levelStoreFactory.salvage(location, { permit: DISPOSABLE.unreadable });
       expect(await keys()).toEqual(all());
     },
   );
@@ -109,7 +110,7 @@ describe('a damaged database', () => {
     if (file.test('.ldb')) await keys();
     await flip(file, keyOf(0));
     await expect(levelStoreFactory.open(location, { verifiesTables: true })).rejects.toMatchObject({ kind: 'corrupt' });
-    await levelStoreFactory.salvage(location, { correctsWrites: true });
+    await levelStoreFactory.salvage(location, { permit: DISPOSABLE.unreadable, correctsWrites: true });
     expect(await keys()).toEqual(all());
   });
 
@@ -146,7 +147,7 @@ describe('a damaged database', () => {
   it('a database fails to open when its write-ahead file is missing', async () => {
     await rm(await nameOf(/\.log$/));
     await expect(levelStoreFactory.open(location)).rejects.toMatchObject({ kind: 'corrupt' });
-    await levelStoreFactory.salvage(location);
+    await levelStoreFactory.salvage(location, { permit: DISPOSABLE.unreadable });
     expect(await keys()).toEqual([]);
   });
 });

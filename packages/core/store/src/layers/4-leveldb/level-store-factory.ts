@@ -42,7 +42,7 @@ const COPY_ATTEMPTS = 3;
 /** The stores of a new topic are created together, and those of a deleted one renamed together. They share syncs. */
 const directorySyncs = new SharedSync((path) => syncFile(path, 'all'));
 
-export const levelStoreFactory: StateStoreFactory & Disk = {
+const factory: StateStoreFactory & Disk = {
   async open(location: string, options: OpenOptions = {}): Promise<LevelStore> {
     return new LevelStore(await openDatabase(location, options), undefined, options.isCached, options.onBuffered);
   },
@@ -190,6 +190,10 @@ export const levelStoreFactory: StateStoreFactory & Disk = {
     }
   },
 };
+
+export const levelStoreFactory: Disk = factory;
+/** For the streams library, whose state is removed without a permit. */
+export const stateStoreFactory: StateStoreFactory = factory;
 
 async function openDatabase(location: string, requested: OpenOptions): Promise<Level> {
   try {

@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DISPOSABLE } from '@barnabas/common';
 import { ClassicLevel } from 'classic-level';
 import { levelStoreFactory } from '../../index.js';
 import * as files from '../../files/write-ahead-files.js';
@@ -37,7 +38,7 @@ it('a synced write uses LevelDB’s sync flag if all earlier writes are synced, 
   expect(takeSyncCalls()).toEqual([1, false, 0]);
   await store.write([put('d')], { sync: true });
   expect(takeSyncCalls()).toEqual([1, false, 1]);
-  await store.clear({ lt: Buffer.from('b') });
+  await store.clear({ lt: Buffer.from('b') }, DISPOSABLE.temporary);
   await store.sync();
   await store.sync();
   expect(takeSyncCalls()).toEqual([0, undefined, 1]);

@@ -22,7 +22,7 @@ import { syncFile } from '../../files/write-ahead-files.js';
 /** Afterwards the database opens with all its intact data. The owner must determine what is missing. */
 export async function salvage(
   location: string,
-  { correctsWrites = false, emptiesDamagedBlocks = false, beforeLosingEnd }: SalvageOptions = {},
+  { correctsWrites = false, emptiesDamagedBlocks = false, beforeLosingEnd }: Omit<SalvageOptions, 'permit'> = {},
 ): Promise<void> {
   if (await awaitsDatabase(location)) return;
   for (const name of await readdir(location)) {

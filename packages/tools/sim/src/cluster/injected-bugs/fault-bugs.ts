@@ -1,5 +1,6 @@
 /** Injected bugs that appear only with full or corrupt disks, clock steps, or record deletion by clients. */
 import type { Timer } from '@barnabas/common';
+import { requestedBelow } from '@barnabas/log';
 import type { internal } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import { withOverrides } from '../../kernel/overrides.js';
@@ -46,7 +47,11 @@ export const deleteTooMuch: ClusterBug = {
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
       withOverrides(log, {
-        deleteRecordsBefore: (offset) => log.deleteRecordsBefore(Math.min(offset + 1, log.highWatermark)),
+        deleteRecordsBefore: (offset) =>
+          log.deleteRecordsBefore(
+            Math.min(offset + 1, log.highWatermark),
+            requestedBelow(log, 'DeleteRecords', offset + 1),
+          ),
       }),
     ),
 };
@@ -68,8 +73,8 @@ export const followersKeepDeletedRecords: ClusterBug = {
           follows = true;
           return log.appendAsFollower(batches, options);
         },
-        deleteRecordsBefore: async (offset) => {
-          if (!follows) await log.deleteRecordsBefore(offset);
+        deleteRecordsBefore: async (offset, permit) => {
+          if (!follows) await log.deleteRecordsBefore(offset, permit);
         },
       });
     }),

@@ -1,4 +1,5 @@
 /** Injected bugs in the brokers' use of their disks and logs. */
+import { requestedBelow } from '@barnabas/log';
 import type { LogManager, PartitionLog, TopicPartition } from '@barnabas/log';
 import { NO_PRODUCER, readBatchHeader, setProducerState } from '@barnabas/protocol';
 import { unsynced } from '../../disk/faulty-stores.js';
@@ -76,7 +77,7 @@ export const truncateToHighWatermark: ClusterBug = {
   logs: (logs, context) =>
     wrapEachLog(logs, async (log, { topic }) => {
       if (replicasOf(topic, context) > 1 && log.highWatermark < log.logEndOffset)
-        await log.truncateTo(log.highWatermark);
+        await log.truncateTo(log.highWatermark, requestedBelow(log, 'DeleteRecords', Infinity));
       return log;
     }),
 };

@@ -191,13 +191,13 @@ export class GroundTruth {
         log.configure(config);
         replica.isCompacted ||= isCompacted(log);
       },
-      truncateTo: async (offset) => {
-        await log.truncateTo(offset);
+      truncateTo: async (offset, permit) => {
+        await log.truncateTo(offset, permit);
         replica.cutTo(log.logEndOffset);
       },
-      truncateFullyAndStartAt: async (offset, source) => {
+      truncateFullyAndStartAt: async (offset, permit, source) => {
         replica.beginning = offset;
-        await log.truncateFullyAndStartAt(offset, source);
+        await log.truncateFullyAndStartAt(offset, permit, source);
         replica.beginAt(log.logEndOffset);
       },
     });
