@@ -130,7 +130,6 @@ export class ProducerStates {
       const retentionMs = isRequestProducer(producerId) ? Math.min(expirationMs, REQUEST_MEMORY_MS) : expirationMs;
       if (now - entry.lastSeenMs < retentionMs || transactions?.isOpen(producerId) === true) continue;
       this.#remove(entry);
-      this.hasUnstoredExpiry = true;
     }
   }
 
@@ -151,6 +150,7 @@ export class ProducerStates {
   }
 
   #remove({ producerId, batches }: ProducerEntry): void {
+    this.hasUnstoredExpiry = true;
     this.#entries.delete(producerId);
     this.#ended.delete(producerId);
     this.#markerOffsets.delete(producerId);
@@ -177,10 +177,8 @@ export class ProducerStates {
    */
   expireRequest({ producerId, isTransactional }: BatchHeader, endOffset: number): void {
     if (!isRequestProducer(producerId) || isTransactional) return;
-    const last = this.#entries.get(producerId)?.batches.at(-1);
-    if (last === undefined || last.lastOffset >= endOffset) return;
-    this.#entries.delete(producerId);
-    this.#requestExpired(last.lastOffset);
+    const entry = this.#entries.get(producerId);
+    if (entry !== undefined && (entry.batches.at(-1)?.lastOffset ?? endOffset) < endOffset) this.#remove(entry);
   }
 
   /** All earlier batches are at least as old as the expired one. */

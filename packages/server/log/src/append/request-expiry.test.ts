@@ -95,6 +95,31 @@ test.each(['a crash', 'a crash that outdates the checkpoint', 'a truncation'])(
   },
 );
 
+test.each(['an open segment', 'a closed segment', 'a closed segment and a truncation'])(
+  'without a journal, producers that expired in %s stay expired after a crash, while the clock is unverified',
+  async (layout) => {
+    const world = new World({ limits: { journalBytes: 0, producerIdExpirationMs: 2 * REQUEST_MEMORY_MS } });
+    let log = await world.open();
+    for (const producerId of [7, FIRST_REQUEST_PRODUCER_ID])
+      await world.append(log, ['order'], { producerId, producerEpoch: 0, baseSequence: 0 }).stable;
+    if (layout !== 'an open segment') log = await world.reopen();
+    // The log does not expire anything itself, as in a broker whose clock has not been verified.
+    Object.assign(world.time, { expiryNow: () => 0 });
+    world.time.advance(REQUEST_MEMORY_MS);
+    const retain = () => log.applyRetention({ now: world.time.now(), highWatermark: 2 });
+    if (layout.endsWith('truncation')) {
+      await world.append(log, ['last']).stable;
+      await retain();
+      await log.truncateTo(2, permitFor(log));
+    }
+    await retain();
+    world.crash();
+    log = await world.open();
+    expect(log.producers().map(({ producerId }) => producerId)).toEqual([7]);
+    expect(log.logEndOffset).toBe(2);
+  },
+);
+
 test('an outdated checkpoint does not expire a producer whose marker only a later segment end has', () => {
   const fenced = { producerId: 7, producerEpoch: 3, lastSeenMs: 5_000, batches: [] };
   const states = new ProducerStates([fenced]);

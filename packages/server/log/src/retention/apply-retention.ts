@@ -2,6 +2,7 @@
 import { requestedBelow } from '../log-destruction.js';
 import { isDueToClose } from './retention.js';
 import type { RetentionInput } from './retention.js';
+import { segmentEndEntry } from '../segments/segment-end.js';
 import type { SegmentSummary } from '../segments/segments.js';
 import type { RetentionResult } from '../types.js';
 import type { LogParts } from '../log-parts.js';
@@ -30,8 +31,25 @@ async function storeExpiry(log: LogParts): Promise<void> {
     log.state.producers.hasUnstoredExpiry = false;
     onStateChanged(log.owner);
   }
-  const isDue = (): boolean => log.state.producers.hasUnstoredExpiry && !log.state.segments.active.isEmpty;
-  if (isDue()) await log.maintain(async () => (isDue() ? log.closeSegment() : undefined));
+  if (!log.state.producers.hasUnstoredExpiry) return;
+  await log.maintain(async () => {
+    if (!log.state.producers.hasUnstoredExpiry) return;
+    await (log.state.segments.active.isEmpty ? removeExpiredFromLastEnd(log) : log.closeSegment());
+  });
+}
+
+/** An empty segment cannot be closed, and recovery takes its producers from the end of the segment before it. */
+async function removeExpiredFromLastEnd({ state, writer, environment: { storage } }: LogParts): Promise<void> {
+  const offset = state.logEndOffset;
+  // An append may bring a producer back while the disk is read.
+  const tracked = new Set(Array.from(state.producers.entries(), ({ producerId }) => producerId));
+  state.producers.hasUnstoredExpiry = false;
+  await writer.whenStable();
+  const end = await storage.readSegmentEnd(offset);
+  const producers = end?.producers.filter(({ producerId }) => tracked.has(producerId)) ?? [];
+  if (end === undefined || producers.length === end.producers.length) return;
+  await storage.rewriteSegmentEnds([segmentEndEntry(offset, { ...end, producers })]);
+  await storage.sync();
 }
 
 /** Segments of a tiered log are not rewritten. */
