@@ -31,6 +31,7 @@ import {
   skippedPosition,
 } from './commit-rule.js';
 import type { Holder } from './commit-rule.js';
+import type { EarlierReads } from './earlier-reads.js';
 import { InterceptorChain } from './interceptor-chain.js';
 
 /** Receives the outcome of an asynchronous commit. The error is undefined on success. */
@@ -42,6 +43,7 @@ export interface CommitsPorts {
   /** Like `committer`, for only fetching offsets. */
   reader(): Committer;
   find(partition: TopicPartition): AssignedPartition | undefined;
+  readonly earlier: EarlierReads;
   /** All assigned partitions. */
   partitions(): readonly AssignedPartition[];
   /** The partitions that the application is processing, which may since have been taken away. */
@@ -252,8 +254,9 @@ export class Commits {
     return { target, position: { offset, leaderEpoch, metadata }, isUnassigned: false };
   }
 
-  #target({ topic, partition, topicId }: OffsetToCommit): CommitTarget {
-    const assigned = this.#ports.find({ topic, partition });
+  #target(given: OffsetToCommit): CommitTarget {
+    const assigned = this.#ports.find(given);
+    const { topic, partition, topicId = this.#ports.earlier.topicIdOf(given, assigned) } = given;
     if (assigned !== undefined && (topicId ?? assigned.topicId) === assigned.topicId) return assigned;
     const name = `${partitionName(topic, partition)} ${topicId ?? ''}`;
     const existing = this.#unownedTargets.get(name) ?? { topic, partition, topicId, progress: new PartitionProgress() };

@@ -99,6 +99,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
       committer: () => this.#committer(),
       reader: () => this.#offsetReader(),
       find: (partition) => reading.find(partition),
+      earlier: reading.earlier,
       partitions: () => reading.partitions,
       inProgress: () => reading.delivery.inProgress,
       holder: () => this.#loop.holder,

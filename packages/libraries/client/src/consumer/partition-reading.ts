@@ -22,6 +22,7 @@ import { RecordDelivery, decodeBatch } from './record-delivery.js';
 import type { AssignedBatch } from './record-delivery.js';
 import { toWireFilter } from './record-filter.js';
 import { InterceptorChain } from './interceptor-chain.js';
+import { EarlierReads } from './earlier-reads.js';
 import { PositionFinder } from './position-finder.js';
 import type { StartPositionsParts } from './start-positions.js';
 import { traceReceipts } from '../tracing.js';
@@ -43,6 +44,7 @@ export interface ReadingMode {
 
 export class Reading {
   readonly delivery: RecordDelivery;
+  readonly earlier = new EarlierReads();
   /** Returns false while partition ownership is in doubt. Nothing is then delivered until its owner calls `signal`. */
   canDeliver: () => boolean = () => true;
   readonly #router: ClusterRouter;
@@ -122,7 +124,7 @@ export class Reading {
 
   /** Replaces the assigned partitions. */
   replace(partitions: readonly AssignedPartition[]): void {
-    for (const assigned of this.#assigned.values()) assigned.leave();
+    for (const assigned of this.#assigned.values()) this.#leave(assigned);
     this.delivery.forget();
     this.#assigned = new Map(
       partitions.map((partition) => [partitionName(partition.topic, partition.partition), partition]),
@@ -139,11 +141,16 @@ export class Reading {
 
   remove(partitions: readonly AssignedPartition[]): void {
     for (const partition of partitions) {
-      partition.leave();
+      this.#leave(partition);
       const name = partitionName(partition.topic, partition.partition);
       if (this.#assigned.get(name) === partition) this.#assigned.delete(name);
     }
     this.changed();
+  }
+
+  #leave(assigned: AssignedPartition): void {
+    this.earlier.remember(assigned);
+    assigned.leave();
   }
 
   /** Starts prefetching. */
@@ -272,6 +279,7 @@ export class Reading {
   /** Called when a subscription has ended and all its earlier data has been delivered. */
   #onEnd(assigned: AssignedPartition, error: BarnabasError): void {
     const { autoOffsetReset } = this.#options;
+    if (error.errorName === 'OFFSET_OUT_OF_RANGE') this.earlier.remember(assigned);
     if (error.errorName === 'OFFSET_OUT_OF_RANGE' && autoOffsetReset !== 'none') {
       const divergingOffset = error.facts?.['divergingOffset'];
       if (typeof divergingOffset === 'number') this.#finder.rewindToDivergence(assigned, divergingOffset);

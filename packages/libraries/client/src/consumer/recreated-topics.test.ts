@@ -77,3 +77,30 @@ test('offsets of a deleted topic are not applied to the recreated topic while a 
   await until(() => committed(0) === 3);
   await harness.run(Promise.all([secondReader.consumer.close(), other.consumer.close()]));
 });
+
+test.each(['subscribes', 'assigns'])(
+  'a consumer that %s does not commit an offset of a deleted topic to the recreated one by name',
+  async (mode) => {
+    start();
+    append(0, 5);
+    const own = harness.client.consumer({ groupId: 'g', enableAutoCommit: false, autoOffsetReset: 'earliest' });
+    const place = { topic: 't', partition: 0 };
+    if (mode === 'subscribes') own.subscribe(['t']);
+    else await harness.run(own.assign([place]));
+    const reader = new Reader(own, undefined, false);
+    await until(() => reader.records.length === 5);
+    harness.cluster.deleteTopic('t');
+    harness.cluster.createTopic('t', 4);
+    append(0, 2);
+    await until(() => reader.records.length === 7);
+    const commit = (offset: number) => harness.run(own.commit([{ ...place, offset }]));
+    await expect(commit(5)).rejects.toThrow('its topic was deleted');
+    await commit(2);
+    expect(committed(0)).toBe(2);
+    append(0, 3);
+    await until(() => reader.records.length === 10);
+    await commit(5);
+    expect(committed(0)).toBe(5);
+    await harness.run(own.close());
+  },
+);
