@@ -2,6 +2,7 @@
  * `barnabas backup create|list|restore`: copies a running cluster to a directory, and restores the cluster or one topic
  * with the same record offsets. Protocol: docs/protocols/backup.md.
  */
+import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
 import { formatAddress, parseAddress } from '@barnabas/common/config';
@@ -9,14 +10,16 @@ import { parseSpan } from '@barnabas/common/text';
 import type { KeysFlag } from '@barnabas/node/encryption';
 import { BackupDirectory } from '../backup/backup-directory.js';
 import type { Catalog } from '../backup/backup-directory.js';
-import { userNames } from '../backup/cluster-state.js';
+import { rulesOf, userNames } from '../backup/cluster-state.js';
 import { createBackup } from '../backup/create-backup.js';
+import { expireGenerations } from '../backup/expiry.js';
 import { segmentsOf } from '../backup/generation.js';
 import type { Generation } from '../backup/generation.js';
 import { serveLegacy, sourceIdOf } from '../backup/legacy-backup.js';
 import { restoreBackup } from '../backup/restore-backup.js';
-import { notesOnEarlier, planRestore } from '../backup/restore-plan.js';
-import type { RestoreSelection } from '../backup/restore-plan.js';
+import type { RecordSource } from '../backup/restore-link.js';
+import { notesOnEarlier } from '../backup/restore-plan.js';
+import type { RestorePlan, RestoreSelection } from '../backup/restore-plan.js';
 import { serveSegments } from '../backup/segment-server.js';
 import { copiedUsers, usersFromMetadataLog } from '../backup/user-credentials.js';
 import type { Action, CommandContext } from '../command-context.js';
@@ -44,7 +47,9 @@ export const create: Action<CreateFlags> = async (context, [given = ''], flags) 
   try {
     const generation = await context.withClient((client) => {
       const users = () => usersOf(client, flags, directory.root);
-      return createBackup(context, client, directory, { adopt, keepMs, users });
+      const rules = () => rulesOf(client);
+      const expire = () => expireGenerations(directory);
+      return createBackup(context, client, directory, { id: randomUUID(), adopt, keepMs, users, rules, expire });
     }, LONG_GRACE);
     printSummary(context, generation, `is backed up in ${directory.root}`);
   } finally {
@@ -89,16 +94,14 @@ export const restore: Action<RestoreFlags> = async (context, [given = ''], flags
       'The brokers must be able to fetch the records from this machine. Specify a reachable address with --listen host:port.',
     );
   }
-  const restored = await context.withClient(async (client) => {
-    const existing = (await client.admin().listTopics()).map(({ name }) => name);
-    const plan = planRestore(catalog, flags, existing, await client.admin().describeMirrors());
-    const { generation, topics } = plan;
-    const source = await (generation.version === 1
+  const serve = ({ generation, topics }: RestorePlan): Promise<RecordSource> =>
+    generation.version === 1
       ? serveLegacy(context, directory, formatAddress(listen))
-      : serveSegments(directory, generation.id, topics, listen));
-    await restoreBackup(context, client, plan, source).finally(() => source.close());
-    return generation;
-  }, LONG_GRACE);
+      : serveSegments(directory, generation.id, topics, listen);
+  const restored = await context.withClient(
+    (client) => restoreBackup(context, client, catalog, flags, serve),
+    LONG_GRACE,
+  );
   if (flags.generation === undefined) for (const note of notesOnEarlier(catalog, restored, topic)) context.note(note);
   const { clusterId, takenAt, number: generation } = restored;
   if (topic === undefined) {

@@ -38,6 +38,9 @@ export interface Catalog {
   readonly damaged: ReadonlyMap<number, string>;
 }
 
+/** The files that a backup and a restore use. The simulator keeps them in memory. */
+export type BackupFiles = Omit<BackupDirectory, 'lock'>;
+
 export class BackupDirectory {
   readonly keyName: string | undefined;
   readonly #objects: EncryptedObjects;

@@ -10,7 +10,7 @@ import type { ClusterRouter, FetchedData } from '@barnabas/client/internals';
 import { BarnabasError, splitBatches, v1, validateBatch } from '@barnabas/protocol';
 import type { BatchHeader } from '@barnabas/protocol';
 import { CliError, EXIT_INTERRUPTED } from '../errors.js';
-import type { BackupDirectory } from './backup-directory.js';
+import type { BackupFiles } from './backup-directory.js';
 import type { PartitionBackup } from './generation.js';
 
 const MiB = 1024 * 1024;
@@ -31,7 +31,7 @@ const FETCH = {
 
 export interface PartitionCopy {
   readonly router: ClusterRouter;
-  readonly directory: BackupDirectory;
+  readonly directory: BackupFiles;
   readonly signal: AbortSignal;
   readonly place: { readonly topic: string; readonly topicId: string; readonly partition: number };
   readonly startOffset: number;
@@ -218,9 +218,9 @@ async function* readBatches(
       const event = events.shift();
       if (event instanceof Error) throw event;
       if (event === undefined) {
-        const timer = setTimeout(stall, STALL_TIMEOUT_MS);
+        const timer = router.environment.timers.after(STALL_TIMEOUT_MS, stall);
         await new Promise<void>((resolve) => (wake = resolve));
-        clearTimeout(timer);
+        timer.cancel();
         continue;
       }
       let firstOf: FetchedData | undefined = event;

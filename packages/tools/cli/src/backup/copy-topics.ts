@@ -5,7 +5,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { CommandContext } from '../command-context.js';
 import { startProgressBar } from '../terminal/progress-bar.js';
 import { segmentName } from './backup-directory.js';
-import type { BackupDirectory } from './backup-directory.js';
+import type { BackupFiles } from './backup-directory.js';
 import { offsetsOf, settingsIn } from './cluster-state.js';
 import { copyPartition, emptyCopy } from './copy-partition.js';
 import type { Generation, PartitionBackup, TopicBackup } from './generation.js';
@@ -17,7 +17,7 @@ const SECOND_ATTEMPT_MS = 5_000;
 export interface TopicsCopy {
   readonly context: CommandContext;
   readonly client: BarnabasClient;
-  readonly directory: BackupDirectory;
+  readonly directory: BackupFiles;
   readonly previous: Generation | undefined;
   /** Called for each partition that has lost records of `previous`. It throws to end the copy. */
   readonly onLoss: (topic: string, partition: number) => void;

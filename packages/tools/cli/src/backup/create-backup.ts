@@ -5,25 +5,15 @@
  * Invariant:
  *   BAK4  a generation continues the cluster, metadata history and logs of the one before it, unless --adopt is given
  */
-import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Admin, BarnabasClient, ClusterDescription } from '@barnabas/client';
+import type { BarnabasClient, ClusterDescription } from '@barnabas/client';
+import { sleep } from '@barnabas/common';
 import { compareHistories } from '@barnabas/metadata';
 import { isRestoreLink } from '@barnabas/protocol';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
-import type { BackupDirectory } from './backup-directory.js';
-import {
-  limitsOf,
-  positionsOf,
-  rulesOf,
-  settingsOf,
-  shareGroupsOf,
-  withinCopies,
-  withinTopics,
-} from './cluster-state.js';
+import type { BackupFiles } from './backup-directory.js';
+import { limitsOf, positionsOf, settingsOf, shareGroupsOf, withinCopies, withinTopics } from './cluster-state.js';
 import { copyTopics, unavailability } from './copy-topics.js';
-import { expireGenerations } from './expiry.js';
 import { DEFAULT_KEEP_MS, segmentsOf } from './generation.js';
 import type { Generation } from './generation.js';
 import { upgradeLegacy } from './legacy-backup.js';
@@ -32,16 +22,21 @@ import { LINK } from './restore-link.js';
 const MAX_SHOWN = 5;
 
 export interface BackupOptions {
+  /** The id of the new generation. */
+  readonly id: string;
   readonly adopt: boolean;
   readonly keepMs: number | undefined;
   readonly users: () => Promise<Generation['users']>;
+  readonly rules: () => Promise<Generation['rules']>;
+  /** Removes the expired generations once the new one is complete. Returns the messages for the operator. */
+  readonly expire: () => Promise<readonly string[]>;
 }
 
 /** Call it with the directory locked. */
 export async function createBackup(
   context: CommandContext,
   client: BarnabasClient,
-  directory: BackupDirectory,
+  directory: BackupFiles,
   options: BackupOptions,
 ): Promise<Generation> {
   const admin = client.admin();
@@ -56,9 +51,9 @@ export async function createBackup(
   // Another cluster's key must not encrypt the backup. Version 1 has topic ids to compare only once it is renewed.
   const newest = generations.at(-1);
   if (newest !== undefined && (newest.id !== '' || newest.clusterId !== clusterId))
-    requireAdoption(await differenceFrom(newest, admin));
+    requireAdoption(await differenceFrom(newest, client));
   const previous = (await renewAll(context, directory, generations)).at(-1);
-  const difference = previous && (await differenceFrom(previous, admin));
+  const difference = previous && (await differenceFrom(previous, client));
   requireAdoption(difference);
   const { topics: mirrors } = await admin.describeMirrors();
   const restored = mirrors.filter(({ link }) => isRestoreLink(link));
@@ -80,7 +75,7 @@ export async function createBackup(
   const earlier = previous && withinTopics(previous, continued);
   const groups = await positionsOf(admin, names).catch(orPrevious('the offsets of groups', earlier?.groups));
   const shareGroups = await shareGroupsOf(admin, names).catch(orPrevious('the state of queues', earlier?.shareGroups));
-  const takenAt = new Date().toISOString();
+  const takenAt = new Date(client.router.environment.clock.now()).toISOString();
   const topicsWithLoss = new Set<string>();
   const onLoss = (topic: string, partition: number): void => {
     if (!options.adopt) {
@@ -100,7 +95,7 @@ export async function createBackup(
   const generation: Generation = {
     version: 2,
     number: Math.max(previous?.number ?? 0, ...damaged.keys()) + 1,
-    id: randomUUID(),
+    id: options.id,
     clusterId,
     metadata,
     takenAt,
@@ -111,10 +106,10 @@ export async function createBackup(
     ...withinCopies({ groups, shareGroups }, topics),
     ...(await limitsOf(admin, groups)),
     clusterSettings: await settingsOf(admin, { type: 'broker', name: '' }, 'DYNAMIC_DEFAULT_BROKER_CONFIG'),
-    rules: await rulesOf(client),
+    rules: await options.rules(),
     topics,
   };
-  const change = await differenceFrom(generation, admin);
+  const change = await differenceFrom(generation, client);
   if (change !== undefined) throw new CliError(`The cluster was replaced during the backup: ${change}`);
   await directory.commit(generation);
   for (const { name, topicId } of previous?.topics ?? []) {
@@ -123,7 +118,7 @@ export async function createBackup(
       `Topic ${name} was deleted or recreated. Generation ${previous?.number} is the last with its records.`,
     );
   }
-  for (const note of await expireGenerations(directory)) context.note(note);
+  for (const note of await options.expire()) context.note(note);
   if (missed.length > 0) {
     const shown =
       missed.length > MAX_SHOWN ? [...missed.slice(0, MAX_SHOWN), `${missed.length - MAX_SHOWN} more`] : missed;
@@ -137,7 +132,7 @@ export async function createBackup(
 /** Brings earlier generations up to date with the manifest format and the current encryption key. */
 async function renewAll(
   context: CommandContext,
-  directory: BackupDirectory,
+  directory: BackupFiles,
   generations: readonly Generation[],
 ): Promise<Generation[]> {
   const { keyName } = directory;
@@ -166,12 +161,14 @@ const OLDER_METADATA = "this cluster's metadata is older than the backup's, as a
 /** The node that responds may merely lag. */
 const LAG_WAITS_MS = [200, 1_000, 2_000];
 
-async function differenceFrom(generation: Generation, admin: Admin): Promise<string | undefined> {
+async function differenceFrom(generation: Generation, client: BarnabasClient): Promise<string | undefined> {
+  const admin = client.admin();
   for (let attempt = 0; ; attempt++) {
     const topicIds = (await admin.listTopics()).map(({ topicId }) => topicId);
     const difference = differenceBetween(generation, await admin.describeCluster(), new Set(topicIds));
-    if (difference !== OLDER_METADATA || attempt === LAG_WAITS_MS.length) return difference;
-    await sleep(LAG_WAITS_MS[attempt]);
+    const waitMs = LAG_WAITS_MS[attempt];
+    if (difference !== OLDER_METADATA || waitMs === undefined) return difference;
+    await sleep(client.router.environment.timers, waitMs);
   }
 }
 

@@ -16,7 +16,7 @@ import { createConnector } from '@barnabas/rpc';
 import { waitUntilDone } from '../actions/wait.js';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
-import type { BackupDirectory } from './backup-directory.js';
+import type { BackupFiles } from './backup-directory.js';
 import type { Generation } from './generation.js';
 import { LINK } from './restore-link.js';
 import type { RecordSource } from './restore-link.js';
@@ -35,14 +35,14 @@ const STOP_MS = 30_000;
 const WAIT = { intervalMs: 100, interrupted: 'Interrupted while opening the earlier backup' };
 
 /** The id that topics name as their source once they are restored from this generation. */
-export function sourceIdOf(directory: BackupDirectory, { id }: Generation): string {
+export function sourceIdOf(directory: BackupFiles, { id }: Generation): string {
   return id === '' ? (readIdentity(directory.root)?.clusterId ?? '') : id;
 }
 
 /** Adds the ids that version 1 does not record, and encrypts its records with the current key. */
 export async function upgradeLegacy(
   context: CommandContext,
-  directory: BackupDirectory,
+  directory: BackupFiles,
   generation: Generation,
 ): Promise<Generation> {
   const { node, mirrors } = await open(context, directory, '127.0.0.1:0');
@@ -61,7 +61,7 @@ export async function upgradeLegacy(
 
 export async function serveLegacy(
   context: CommandContext,
-  directory: BackupDirectory,
+  directory: BackupFiles,
   listen: string,
 ): Promise<RecordSource> {
   const { node, mirrors } = await open(context, directory, listen);
@@ -73,7 +73,7 @@ export async function serveLegacy(
   };
 }
 
-async function open(context: CommandContext, { root, keysFile }: BackupDirectory, listen: string) {
+async function open(context: CommandContext, { root, keysFile }: BackupFiles, listen: string) {
   if (readIdentity(root) === undefined) {
     throw new CliError(`${root} lacks the folders that hold the backup's records. Copy the whole backup directory.`);
   }

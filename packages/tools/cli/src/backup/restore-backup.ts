@@ -7,13 +7,30 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { CommandContext } from '../command-context.js';
 import { CliError } from '../errors.js';
 import { count } from '../text/quantities.js';
+import type { Catalog } from './backup-directory.js';
 import { brokerChangesOf, changesOf, finishedAhead, restoreShareGroups } from './cluster-state.js';
 import type { Generation } from './generation.js';
 import { createMirror, LINK, removeLink, setLink, waitForRecords } from './restore-link.js';
 import type { RecordSource, RestoredTopic } from './restore-link.js';
-import type { RestorePlan } from './restore-plan.js';
+import { planRestore } from './restore-plan.js';
+import type { RestorePlan, RestoreSelection } from './restore-plan.js';
 
+/** `serve` starts the server from which the brokers fetch the records. Returns the generation that was restored. */
 export async function restoreBackup(
+  context: CommandContext,
+  client: BarnabasClient,
+  catalog: Catalog,
+  selection: RestoreSelection,
+  serve: (plan: RestorePlan) => Promise<RecordSource>,
+): Promise<Generation> {
+  const existing = (await client.admin().listTopics()).map(({ name }) => name);
+  const plan = planRestore(catalog, selection, existing, await client.admin().describeMirrors());
+  const source = await serve(plan);
+  await carryOut(context, client, plan, source).finally(() => source.close());
+  return plan.generation;
+}
+
+async function carryOut(
   context: CommandContext,
   client: BarnabasClient,
   plan: RestorePlan,
@@ -38,8 +55,8 @@ export async function restoreBackup(
     });
   }
   for (const topic of pending.filter(({ name }) => source.damageOf(name) === undefined))
-    await reportRetention(context, admin, source, generation, topic);
-  await waitForRecords(context, admin, link, source, pending);
+    await reportRetention(context, client, source, generation, topic);
+  await waitForRecords(context, client, link, source, pending);
   const complete = pending.filter(({ name }) => source.damageOf(name) === undefined);
   const names = new Set(complete.filter(({ name, target }) => name === target).map(({ name }) => name));
   if (restoresCluster) {
@@ -108,18 +125,18 @@ async function restorePositions(
 /** Records keep their timestamps, so old ones expire as soon as they are restored. */
 async function reportRetention(
   context: CommandContext,
-  admin: Admin,
+  client: BarnabasClient,
   source: RecordSource,
   { takenAt }: Generation,
   { name: sourceName, target: name, ends, partitions }: RestoredTopic,
 ): Promise<void> {
   if (ends.every((end, index) => end <= (partitions[index]?.startOffset ?? 0))) return;
-  const [described] = await admin.describeConfigs([{ type: 'topic', name }]);
+  const [described] = await client.admin().describeConfigs([{ type: 'topic', name }]);
   const setting = (wanted: string): string => described?.entries.find(({ key }) => key === wanted)?.value ?? '';
   const retentionMs = Number(setting('retention.ms'));
   if (!setting('cleanup.policy').includes('delete') || retentionMs < 0) return;
   const oldestMs = (await source.oldestTimestampOf?.(sourceName)) ?? Date.parse(takenAt);
-  if (Date.now() - oldestMs <= retentionMs) return;
+  if (client.router.environment.clock.now() - oldestMs <= retentionMs) return;
   context.note(
     `The backup has records that are older than retention.ms of topic ${name} (${retentionMs}), so the next retention check may delete them, even during the restore. To keep them, run "barnabas configs alter --topic ${name} --set retention.ms=-1" now. They remain in the backup.`,
   );

@@ -80,16 +80,17 @@ export async function createMirror(
 /** Resolves when each topic has the start and end offsets of its backup, or has turned out to be damaged. */
 export async function waitForRecords(
   context: CommandContext,
-  admin: Admin,
+  client: BarnabasClient,
   link: string,
   source: RecordSource,
   topics: readonly RestoredTopic[],
 ): Promise<void> {
+  const [admin, { clock }] = [client.admin(), client.router.environment];
   const sum = (offsets: readonly number[]): number => offsets.reduce((total, offset) => total + offset, 0);
   const total = sum(topics.flatMap(({ ends }) => ends));
   const pending = new Set(topics);
   const copied = new Map<RestoredTopic, number>();
-  let movedAt = performance.now();
+  let movedAt = clock.monotonic();
   const check = async (topic: RestoredTopic): Promise<void> => {
     const { name, target, ends, partitions } = topic;
     if (source.damageOf(name) !== undefined) return void pending.delete(topic);
@@ -98,7 +99,7 @@ export async function waitForRecords(
     const [starts, reached] = await Promise.all([offsets('earliest'), offsets('latest')]);
     if (sum(reached) > (copied.get(topic) ?? 0)) {
       copied.set(topic, sum(reached));
-      movedAt = performance.now();
+      movedAt = clock.monotonic();
     }
     const isComplete = (end: number, index: number): boolean =>
       (reached[index] ?? -1) >= end && (starts[index] ?? -1) >= (partitions[index]?.startOffset ?? 0);
@@ -107,7 +108,7 @@ export async function waitForRecords(
   const poll = async () => {
     await Promise.all([...pending].map(check));
     const [first] = pending;
-    if (first !== undefined && performance.now() > movedAt + STALL_TIMEOUT_MS) {
+    if (first !== undefined && clock.monotonic() > movedAt + STALL_TIMEOUT_MS) {
       const problem = (await admin.describeMirrors({ links: [link] })).links[0]?.problems[0];
       throw new CliError(
         `The copy of topic ${first.target} has stalled: ${problem ?? 'see "barnabas mirrors describe"'}`,

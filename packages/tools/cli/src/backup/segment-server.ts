@@ -8,9 +8,9 @@ import type { Address } from '@barnabas/common/config';
 import { isWildcardHost } from '@barnabas/common/hosts';
 import { BarnabasError, errorToProto, splitBatches, toBarnabasError, v1 } from '@barnabas/protocol';
 import { rejectAll, serve, service } from '@barnabas/rpc';
-import type { MessageStream } from '@barnabas/rpc';
+import type { MessageStream, ServiceRegistration } from '@barnabas/rpc';
 import { segmentName } from './backup-directory.js';
-import type { BackupDirectory } from './backup-directory.js';
+import type { BackupFiles } from './backup-directory.js';
 import type { PartitionBackup, Segment, TopicBackup } from './generation.js';
 import type { RecordSource } from './restore-link.js';
 
@@ -29,11 +29,18 @@ const epochOf = ({ lastBatch, lineage }: PartitionBackup): number =>
 const unknownTopic = (name: string): BarnabasError =>
   new BarnabasError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} is not being restored`);
 
+/** Starts a server. Returns its port, and a function that stops it. */
+export type StartServer = (options: {
+  readonly listen: Address;
+  readonly services: readonly ServiceRegistration[];
+}) => Promise<{ readonly port: number; stop(graceMs: number): Promise<void> }>;
+
 export async function serveSegments(
-  directory: BackupDirectory,
+  directory: BackupFiles,
   clusterId: string,
   served: readonly TopicBackup[],
   listen: Address,
+  startServer: StartServer = serve,
 ): Promise<RecordSource> {
   const topics = new Map(served.map((topic) => [topic.name, topic]));
   const damage = new Map<string, string>();
@@ -78,7 +85,7 @@ export async function serveSegments(
     }),
   });
   const admin = service(v1.AdminServiceDefinition, rejectAll(v1.AdminServiceDefinition));
-  const server = await serve({
+  const server = await startServer({
     listen: { host: listen.host || '0.0.0.0', port: listen.port },
     services: [metadata, log, admin],
   });
@@ -97,7 +104,7 @@ export async function serveSegments(
   };
 }
 
-async function firstTimestamp(directory: BackupDirectory, { segments, startOffset }: PartitionBackup): Promise<number> {
+async function firstTimestamp(directory: BackupFiles, { segments, startOffset }: PartitionBackup): Promise<number> {
   for (const segment of segments) {
     // The copy reports a damaged segment.
     for (const { header } of splitBatches((await directory.readSegment(segment)) ?? Buffer.alloc(0))) {

@@ -22,7 +22,7 @@ export async function call<T>(
       const isExpected = error instanceof BarnabasError || error instanceof CliError;
       if (isExpected && done?.test(error.message) === true) return undefined;
       // The error advises a retry, although its code is not retriable.
-      if (isExpected && error.message.endsWith('then retry.'))
+      if (isExpected && /(then retry|run the backup again)\.$/.test(error.message))
         throw new BarnabasError('BROKER_NOT_AVAILABLE', error.message);
       throw error;
     } finally {
@@ -39,18 +39,31 @@ export function command<Flags>(
   [action, args, flags]: readonly [Action<Flags>, readonly string[], Flags],
   done?: RegExp,
 ): Promise<unknown> {
-  const run = async (client: BarnabasClient, { scope }: ClientProcess): Promise<unknown> => {
+  const run = async (_: BarnabasClient, process: ClientProcess): Promise<unknown> => {
     let printed: unknown;
-    const context = {
-      json: true,
-      terminal: { interrupted: new AbortController().signal, stderrIsTerminal: false },
-      output: { json: (value: unknown) => (printed = value), line: () => {} },
-      timers: scope,
-      withClient: <T>(use: (given: BarnabasClient) => Promise<T>) => use(client),
-    };
-    // The commands use no other part of the terminal.
-    await action(context as unknown as CommandContext, args, flags);
+    await action(
+      contextOf(site, process, (value) => (printed = value)),
+      args,
+      flags,
+    );
     return printed;
   };
   return call(life, site, run, done);
+}
+
+export function contextOf(
+  { world }: Site,
+  { client, scope }: ClientProcess,
+  print?: (value: unknown) => void,
+): CommandContext {
+  const context = {
+    json: true,
+    terminal: { interrupted: new AbortController().signal, stderrIsTerminal: false },
+    output: { json: print, line: () => {} },
+    timers: scope,
+    withClient: <T>(use: (given: BarnabasClient) => Promise<T>) => use(client),
+    note: (text: string) => world.trace.note(`  the command notes: ${text}`),
+  };
+  // The commands use no other part of the terminal.
+  return context as unknown as CommandContext;
 }

@@ -1,10 +1,12 @@
 /** The life of two mirrored clusters: its events, and the comparison of both clusters with the inputs. */
 import type { BrokerNode } from '../cluster/nodes/broker-node.js';
+import { Violation } from '../kernel/violation.js';
 import { checkOutput } from '../life/checks.js';
 import type { Results } from '../life/checks.js';
 import { deploy } from '../life/deployment.js';
 import type { LifeEvent, OrdinaryLife } from '../life/ordinary-life.js';
 import { passTime, WEEK_MS } from '../life/pass-time.js';
+import { Backups } from './backups.js';
 import { TopicLedger } from './ledger.js';
 import type { Snapshot } from './ledger.js';
 import { MirrorOperator } from './operator.js';
@@ -27,6 +29,7 @@ export class Datacenters {
   readonly #users = new TopicLedger(USERS);
   readonly #ledgers = [this.#orders, this.#expiring, this.#users];
   readonly #writer: Writer;
+  readonly #backups: Backups;
   #isInstalled = false;
 
   constructor(private readonly world: MirrorsWorld) {
@@ -34,6 +37,7 @@ export class Datacenters {
     this.operator = new MirrorOperator(world, this.#ledgers);
     this.sink = new FileSink(world, this.#orders);
     this.#writer = new Writer(world, this.#ledgers);
+    this.#backups = new Backups(world);
     Object.assign(this.#orders.settings, { [RETENTION]: '-1' });
     Object.assign(this.#expiring.settings, { [RETENTION]: String(SHORT_RETENTION_MS), 'segment.ms': '500' });
     Object.assign(this.#users.settings, {
@@ -48,6 +52,7 @@ export class Datacenters {
     const isOutage = (): boolean => world.lost !== undefined;
     const disaster = { name: 'disaster', isPossible: isMirroring, run: (life: OrdinaryLife) => this.#disaster(life) };
     const failback = { name: 'failback', isPossible: isOutage, run: (life: OrdinaryLife) => this.#failBack(life) };
+    const restore = { name: 'topic restored', isPossible: always, run: (life: OrdinaryLife) => this.#restore(life) };
     this.events = [
       ...[disaster, disaster, disaster, failback, failback, failback],
       { name: 'planned failover', isPossible: isMirroring, run: (life) => this.#plannedFailover(life) },
@@ -61,6 +66,8 @@ export class Datacenters {
       { name: 'idle weeks', isPossible: always, run: (life) => this.#idle(life) },
       { name: 'partitions added', isPossible: always, run: (life) => this.#grow(life) },
       { name: 'topic recreated', isPossible: always, run: (life) => this.#recreate(life) },
+      { name: 'backup', isPossible: always, run: async (life) => void (await this.#backups.create(life)) },
+      ...[restore, restore],
       { name: 'retention changed', isPossible: always, run: (life) => this.#changeRetention(life) },
       { name: 'sink halted or resumed', isPossible: always, run: () => this.#toggleSink() },
     ];
@@ -106,7 +113,7 @@ export class Datacenters {
     this.sink.kill();
     await this.#compare(life);
     await operator.promote(life, world.standby);
-    world.primary = world.standby;
+    world.failOver();
     await this.#whenWritable(life);
     this.#startClients();
     await operator.reverse(life);
@@ -127,7 +134,7 @@ export class Datacenters {
     world.lost = primary;
     for (const node of primary.nodes) node.losePower(false);
     await operator.promote(life, standby);
-    world.primary = standby;
+    world.failOver();
     await this.#whenWritable(life);
     for (const ledger of this.#ledgers) await this.#takeOver(life, ledger);
     // Operators often raise the retention in an outage, so that consumers can catch up.
@@ -227,9 +234,38 @@ export class Datacenters {
     await this.#writer.stop(life);
     await operator.deleteTopic(life, world.primary, ledger.name);
     ledger.continueFrom(NO_RECORDS);
-    operator.recreated.add(ledger.name);
     await operator.createTopic(life, ledger);
+    await this.#continueWithNewTopic(life, ledger);
+  }
+
+  /** A topic is deleted some time after a backup, and restored while the sink is running or halted. */
+  async #restore(life: OrdinaryLife): Promise<void> {
+    const { world, operator } = this;
+    const { rng, primary } = world;
+    const ledger = rng.pick([this.#orders, this.#orders, this.#users]);
+    const { name } = ledger;
+    const acknowledged = [...ledger.entries];
+    const ends = (await this.#backups.create(life)).topics.find((topic) => topic.name === name)?.ends ?? [];
+    const omitted = acknowledged.find(({ partition, offset }) => offset >= (ends[partition] ?? 0));
+    if (omitted !== undefined)
+      throw new Violation('output', `a backup of ${name} lacks an earlier record`, { ...omitted });
+    await life.sleep(rng.between(0, 3000));
+    await this.#writer.stop(life);
+    await operator.deleteTopic(life, primary, name);
+    await this.#backups.restore(life, name);
+    ledger.rollBackTo(ends);
+    const state = await readTopic(life, primary, name, {
+      partitions: ends.length,
+      ends: await this.#logEnds(life, name),
+    });
+    checkEqual(`the restored ${name}`, ledger.expected(state), ledger.actual(state, state));
+    await this.#continueWithNewTopic(life, ledger);
+  }
+
+  async #continueWithNewTopic(life: OrdinaryLife, ledger: TopicLedger): Promise<void> {
+    const { world, operator } = this;
     const { primary } = world;
+    operator.recreated.add(ledger.name);
     const idAt = ({ image }: { readonly image: typeof primary.image }) => image?.topics.named(ledger.name)?.id;
     await life.until(
       () => primary.controller.isActive && primary.brokers.every((broker) => idAt(broker) === idAt(primary)),

@@ -1,4 +1,5 @@
 /** Faults that mirrors once had. A bug selects no condition of a run: the seed must lead to them by itself. */
+import type { Generation } from '@barnabas/cli/parts';
 import { Admin } from '@barnabas/client';
 import type { Lineage } from '@barnabas/client';
 import { BarnabasError, TopicPattern, v1 } from '@barnabas/protocol';
@@ -9,6 +10,8 @@ import { ARCHIVE, REJECTED_KEY, USERS } from './plan.js';
 export interface MirrorsBug extends ClusterBug {
   /** A broker reads the password file only when it starts. */
   readonly readsPasswordOnce?: boolean;
+  /** Changes the manifest that a restore reads. */
+  onRestore?(generation: Generation): Generation;
   /** Replaces methods for the length of a run. Returns a function that restores them. */
   patch?(): () => void;
 }
@@ -105,7 +108,31 @@ export const MIRRORS_BUGS: readonly MirrorsBug[] = [
     caughtBy: ['progress'],
     readsPasswordOnce: true,
   },
+  {
+    name: 'restore-forgets-source',
+    description: 'a restored topic does not continue the deleted one, so a sink writes everything again',
+    caughtBy: ['output'],
+    onRestore: (generation) => ({
+      ...generation,
+      topics: generation.topics.map((topic) => ({ ...topic, topicId: [...topic.topicId].reverse().join('') })),
+    }),
+  },
+  {
+    name: 'restore-omits-last-segment',
+    description: 'a restore of an incremental backup ends with the records of the generation before it',
+    caughtBy: ['output'],
+    onRestore: (generation) => ({ ...generation, topics: generation.topics.map(withoutLastSegments) }),
+  },
 ];
+
+function withoutLastSegments(topic: Generation['topics'][number]): Generation['topics'][number] {
+  const partitions = topic.partitions.map((partition) => {
+    const segments = partition.segments.slice(0, -1);
+    const endOffset = segments.at(-1)?.endOffset;
+    return endOffset === undefined ? partition : { ...partition, segments, endOffset };
+  });
+  return { ...topic, partitions, ends: partitions.map(({ endOffset }) => endOffset) };
+}
 
 function withoutCompactedOffsets(message: v1.FetchResponse): v1.FetchResponse {
   if (!('subscriptionId' in message && 'highWatermark' in message)) return message;

@@ -61,6 +61,12 @@ export class TopicLedger {
     return missing.length;
   }
 
+  /** Continues from a backup that ends at these offsets. The records after them are lost. */
+  rollBackTo(ends: readonly number[]): void {
+    const records = this.#entries.filter(({ partition, offset }) => offset < (ends[partition] ?? 0));
+    this.continueFrom({ startOffsets: ends.map(() => 0), records });
+  }
+
   /** The content that a copy of the topic must have. `primary` gives the offsets that retention has not passed. */
   expected(primary: Snapshot): Results {
     if (this.name === USERS) return liveKeys(this.#entries);

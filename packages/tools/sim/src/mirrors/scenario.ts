@@ -1,6 +1,6 @@
 /**
  * Two clusters that mirror each other through failovers, failbacks and the rest of ordinary life, with the production
- * mirrors, `barnabas mirrors` commands and file sink.
+ * mirrors, `barnabas mirrors` commands, backups, restores and file sink.
  *
  *   output     whenever the link reports that it has caught up, both clusters have the acknowledged records, and in the
  *              end the sink has written each order once
@@ -39,6 +39,8 @@ export const mirrorsScenario: Scenario = {
     'settings rejected': 10,
     'partitions added': 5,
     'topic recreated': 5,
+    'topic restored': 8,
+    'restores interrupted': 1,
     'retention changed': 5,
     'secret rotated': 3,
     deployment: 3,

@@ -157,7 +157,8 @@ class SiteBroker extends BrokerNode {
     const network = world.network.from(this.host, scope);
     const find = (address: string): Transport | undefined => {
       const transport = network.find(address);
-      if (transport === undefined) return undefined;
+      // The server of a restore requires no password.
+      if (transport === undefined || !other.bootstrap.includes(address)) return transport;
       return {
         stream: (call, request) => {
           authenticate(call);

@@ -16,6 +16,7 @@ export class MirrorsWorld extends Simulation {
   readonly east: Site;
   /** The cluster that accepts writes. */
   primary: Site;
+  failovers = 0;
   /** The cluster whose machines stay down. */
   lost: Site | undefined;
 
@@ -42,6 +43,11 @@ export class MirrorsWorld extends Simulation {
   /** The machines of the clusters that are not lost. */
   get nodes(): readonly RoleNode[] {
     return [this.west, this.east].flatMap((site) => (site === this.lost ? [] : site.nodes));
+  }
+
+  failOver(): void {
+    this.primary = this.standby;
+    this.failovers += 1;
   }
 
   startFaults(): void {
