@@ -43,6 +43,28 @@ test('a retry of only the failed records succeeds, although they now belong with
   expect((await readAll(client, 'orders', 3)).map(({ key }) => key)).toEqual([`${written}`, `${failed}`]);
 });
 
+test('a mirror and a restored topic cannot get a key index if their source had grown before', async () => {
+  await client.admin().createTopics([{ name: 'grown' }, { name: 'steady', partitions: 2 }]);
+  await client.admin().createPartitions([{ name: 'grown', totalCount: 2 }]);
+  await until(() => hasPartitions('grown', 2));
+  const other = await nodes.start({ name: 'other' });
+  const admin = nodes.client(other).admin();
+  const run = async (at: string, ...argv: string[]) =>
+    expect(await command(argv, { bootstrap: at })).toMatchObject({ code: 0 });
+  const [standby, directory] = [other.bootstrap ?? '', nodes.directory('backup')];
+  await run(standby, 'mirrors', 'create', 'one', '--source', bootstrap, '--set', 'topics=grown|steady');
+  await until(async () => (await admin.describeMirrors()).topics.length === 2);
+  await run(standby, 'mirrors', 'promote', 'one');
+  await run(standby, 'backup', 'create', directory);
+  await run(standby, 'backup', 'restore', directory, '--topic', 'grown', '--as', 'restored');
+  const index = (name: string) =>
+    admin.incrementalAlterConfigs([
+      { resource: { type: 'topic', name }, ops: [{ key: 'key.index.enable', value: 'true' }] },
+    ]);
+  for (const name of ['grown', 'restored']) await expect(index(name)).rejects.toThrow('partitions were added');
+  await index('steady');
+});
+
 test('apply adds partitions to a topic with a key index only if the document allows it', async () => {
   const file = path.join(nodes.root, 'topic.json');
   const apply = (partitions: number, more = {}) => {

@@ -615,7 +615,10 @@ type NewTopic struct {
 	// Topic configuration that overrides the cluster's defaults.
 	Configs map[string]string `protobuf:"bytes,5,rep,name=configs,proto3" json:"configs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Creates the topic as a mirror of a topic in another cluster; absent for an ordinary topic. Set by brokers.
-	Mirror        *MirrorSource `protobuf:"bytes,6,opt,name=mirror,proto3,oneof" json:"mirror,omitempty"`
+	Mirror *MirrorSource `protobuf:"bytes,6,opt,name=mirror,proto3,oneof" json:"mirror,omitempty"`
+	// The `last_growth` of a mirror's source; absent if it has none. Fails with INVALID_REQUEST without `mirror`, or
+	// unless its count is below the topic's.
+	SourceGrowth  *PartitionGrowth `protobuf:"bytes,7,opt,name=source_growth,json=sourceGrowth,proto3,oneof" json:"source_growth,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -688,6 +691,13 @@ func (x *NewTopic) GetConfigs() map[string]string {
 func (x *NewTopic) GetMirror() *MirrorSource {
 	if x != nil {
 		return x.Mirror
+	}
+	return nil
+}
+
+func (x *NewTopic) GetSourceGrowth() *PartitionGrowth {
+	if x != nil {
+		return x.SourceGrowth
 	}
 	return nil
 }
@@ -7992,12 +8002,12 @@ var File_barnabas_v1_admin_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1fbarnabas/v1/admin_service.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\"\x88\x01\n" +
+	"\x1fbarnabas/v1/admin_service.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\x1a\"barnabas/v1/metadata_service.proto\"\x88\x01\n" +
 	"\x13CreateTopicsRequest\x12-\n" +
 	"\x06topics\x18\x01 \x03(\v2\x15.barnabas.v1.NewTopicR\x06topics\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"\x9c\x03\n" +
+	"timeout_ms\x18\x03 \x01(\x05R\ttimeoutMs\"\xf6\x03\n" +
 	"\bNewTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
 	"\n" +
@@ -8006,13 +8016,15 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x12replication_factor\x18\x03 \x01(\x05H\x01R\x11replicationFactor\x88\x01\x01\x12@\n" +
 	"\vassignments\x18\x04 \x03(\v2\x1e.barnabas.v1.ReplicaAssignmentR\vassignments\x12<\n" +
 	"\aconfigs\x18\x05 \x03(\v2\".barnabas.v1.NewTopic.ConfigsEntryR\aconfigs\x126\n" +
-	"\x06mirror\x18\x06 \x01(\v2\x19.barnabas.v1.MirrorSourceH\x02R\x06mirror\x88\x01\x01\x1a:\n" +
+	"\x06mirror\x18\x06 \x01(\v2\x19.barnabas.v1.MirrorSourceH\x02R\x06mirror\x88\x01\x01\x12F\n" +
+	"\rsource_growth\x18\a \x01(\v2\x1c.barnabas.v1.PartitionGrowthH\x03R\fsourceGrowth\x88\x01\x01\x1a:\n" +
 	"\fConfigsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\r\n" +
 	"\v_partitionsB\x15\n" +
 	"\x13_replication_factorB\t\n" +
-	"\a_mirror\"o\n" +
+	"\a_mirrorB\x10\n" +
+	"\x0e_source_growth\"o\n" +
 	"\fMirrorSource\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\tR\x04link\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x19\n" +
@@ -8807,171 +8819,173 @@ var file_barnabas_v1_admin_service_proto_goTypes = []any{
 	nil,                                         // 124: barnabas.v1.Tenant.ConfigsEntry
 	nil,                                         // 125: barnabas.v1.MirrorLink.ConfigsEntry
 	nil,                                         // 126: barnabas.v1.ClientQuota.ValuesEntry
-	(*Error)(nil),                               // 127: barnabas.v1.Error
+	(*PartitionGrowth)(nil),                     // 127: barnabas.v1.PartitionGrowth
+	(*Error)(nil),                               // 128: barnabas.v1.Error
 }
 var file_barnabas_v1_admin_service_proto_depIdxs = []int32{
 	9,   // 0: barnabas.v1.CreateTopicsRequest.topics:type_name -> barnabas.v1.NewTopic
 	11,  // 1: barnabas.v1.NewTopic.assignments:type_name -> barnabas.v1.ReplicaAssignment
 	123, // 2: barnabas.v1.NewTopic.configs:type_name -> barnabas.v1.NewTopic.ConfigsEntry
 	10,  // 3: barnabas.v1.NewTopic.mirror:type_name -> barnabas.v1.MirrorSource
-	13,  // 4: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
-	127, // 5: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
-	16,  // 6: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
-	124, // 7: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
-	19,  // 8: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
-	127, // 9: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
-	21,  // 10: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
-	11,  // 11: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
-	23,  // 12: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
-	127, // 13: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
-	0,   // 14: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
-	24,  // 15: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
-	27,  // 16: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
-	24,  // 17: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	28,  // 18: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
-	127, // 19: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
-	1,   // 20: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
-	29,  // 21: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
-	30,  // 22: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
-	1,   // 23: barnabas.v1.ConfigSynonym.source:type_name -> barnabas.v1.ConfigSource
-	32,  // 24: barnabas.v1.IncrementalAlterConfigsRequest.resources:type_name -> barnabas.v1.AlterConfigsResource
-	24,  // 25: barnabas.v1.AlterConfigsResource.resource:type_name -> barnabas.v1.ConfigResource
-	33,  // 26: barnabas.v1.AlterConfigsResource.ops:type_name -> barnabas.v1.AlterConfigOp
-	2,   // 27: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
-	35,  // 28: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
-	24,  // 29: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
-	127, // 30: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
-	37,  // 31: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
-	39,  // 32: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
-	127, // 33: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
-	40,  // 34: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	43,  // 35: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
-	3,   // 36: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
-	40,  // 37: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	46,  // 38: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
-	127, // 39: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
-	47,  // 40: barnabas.v1.ElectLeadersResult.loss:type_name -> barnabas.v1.ElectionLoss
-	48,  // 41: barnabas.v1.ElectionLoss.lost_offsets:type_name -> barnabas.v1.LostOffsets
-	40,  // 42: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
-	51,  // 43: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
-	53,  // 44: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
-	127, // 45: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
-	52,  // 46: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
-	127, // 47: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
-	127, // 48: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
-	39,  // 49: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
-	60,  // 50: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
-	60,  // 51: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
-	69,  // 52: barnabas.v1.DescribeNodesResponse.nodes:type_name -> barnabas.v1.NodeVersion
-	4,   // 53: barnabas.v1.NodeVersion.role:type_name -> barnabas.v1.NodeRole
-	72,  // 54: barnabas.v1.NodeVersion.hung_disks:type_name -> barnabas.v1.HungDisks
-	70,  // 55: barnabas.v1.NodeVersion.audit_failures:type_name -> barnabas.v1.AuditFailures
-	71,  // 56: barnabas.v1.AuditFailures.failures:type_name -> barnabas.v1.AuditFailure
-	73,  // 57: barnabas.v1.HungDisks.disks:type_name -> barnabas.v1.HungDisk
-	76,  // 58: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
-	78,  // 59: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
-	5,   // 60: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
-	82,  // 61: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
-	127, // 62: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
-	85,  // 63: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
-	86,  // 64: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
-	125, // 65: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
-	10,  // 66: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
-	6,   // 67: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
-	87,  // 68: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
-	88,  // 69: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
-	90,  // 70: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
-	92,  // 71: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
-	93,  // 72: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
-	126, // 73: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
-	96,  // 74: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
-	99,  // 75: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
-	127, // 76: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
-	97,  // 77: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
-	98,  // 78: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
-	100, // 79: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
-	102, // 80: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
-	104, // 81: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
-	102, // 82: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
-	127, // 83: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
-	7,   // 84: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
-	108, // 85: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
-	108, // 86: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
-	107, // 87: barnabas.v1.DescribeHealingResponse.under_replicated_internal_topics:type_name -> barnabas.v1.InternalTopicNames
-	7,   // 88: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
-	113, // 89: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
-	114, // 90: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
-	115, // 91: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
-	127, // 92: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
-	120, // 93: barnabas.v1.StartScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
-	120, // 94: barnabas.v1.DescribeScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
-	4,   // 95: barnabas.v1.NodeScrub.role:type_name -> barnabas.v1.NodeRole
-	121, // 96: barnabas.v1.NodeScrub.disks:type_name -> barnabas.v1.DiskScrub
-	127, // 97: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
-	122, // 98: barnabas.v1.DiskScrub.copies:type_name -> barnabas.v1.DiskCopies
-	8,   // 99: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
-	17,  // 100: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
-	20,  // 101: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
-	25,  // 102: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
-	31,  // 103: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
-	89,  // 104: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
-	14,  // 105: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
-	36,  // 106: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
-	41,  // 107: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
-	44,  // 108: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
-	49,  // 109: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
-	54,  // 110: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
-	56,  // 111: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
-	105, // 112: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
-	109, // 113: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
-	58,  // 114: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
-	61,  // 115: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
-	63,  // 116: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
-	65,  // 117: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
-	67,  // 118: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
-	74,  // 119: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
-	77,  // 120: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
-	80,  // 121: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
-	83,  // 122: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
-	94,  // 123: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
-	101, // 124: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
-	111, // 125: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
-	116, // 126: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
-	118, // 127: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
-	12,  // 128: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
-	18,  // 129: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
-	22,  // 130: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
-	26,  // 131: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
-	34,  // 132: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
-	91,  // 133: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
-	15,  // 134: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
-	38,  // 135: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
-	42,  // 136: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
-	45,  // 137: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
-	50,  // 138: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
-	55,  // 139: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
-	57,  // 140: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
-	106, // 141: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
-	110, // 142: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
-	59,  // 143: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
-	62,  // 144: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
-	64,  // 145: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
-	66,  // 146: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
-	68,  // 147: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
-	75,  // 148: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
-	79,  // 149: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
-	81,  // 150: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
-	84,  // 151: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
-	95,  // 152: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
-	103, // 153: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
-	112, // 154: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
-	117, // 155: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
-	119, // 156: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
-	128, // [128:157] is the sub-list for method output_type
-	99,  // [99:128] is the sub-list for method input_type
-	99,  // [99:99] is the sub-list for extension type_name
-	99,  // [99:99] is the sub-list for extension extendee
-	0,   // [0:99] is the sub-list for field type_name
+	127, // 4: barnabas.v1.NewTopic.source_growth:type_name -> barnabas.v1.PartitionGrowth
+	13,  // 5: barnabas.v1.CreateTopicsResponse.results:type_name -> barnabas.v1.CreateTopicsResult
+	128, // 6: barnabas.v1.CreateTopicsResult.error:type_name -> barnabas.v1.Error
+	16,  // 7: barnabas.v1.DescribeTenantsResponse.tenants:type_name -> barnabas.v1.Tenant
+	124, // 8: barnabas.v1.Tenant.configs:type_name -> barnabas.v1.Tenant.ConfigsEntry
+	19,  // 9: barnabas.v1.DeleteTopicsResponse.results:type_name -> barnabas.v1.DeleteTopicsResult
+	128, // 10: barnabas.v1.DeleteTopicsResult.error:type_name -> barnabas.v1.Error
+	21,  // 11: barnabas.v1.CreatePartitionsRequest.topics:type_name -> barnabas.v1.NewPartitions
+	11,  // 12: barnabas.v1.NewPartitions.assignments:type_name -> barnabas.v1.ReplicaAssignment
+	23,  // 13: barnabas.v1.CreatePartitionsResponse.results:type_name -> barnabas.v1.CreatePartitionsResult
+	128, // 14: barnabas.v1.CreatePartitionsResult.error:type_name -> barnabas.v1.Error
+	0,   // 15: barnabas.v1.ConfigResource.type:type_name -> barnabas.v1.ConfigResourceType
+	24,  // 16: barnabas.v1.DescribeConfigsRequest.resources:type_name -> barnabas.v1.ConfigResource
+	27,  // 17: barnabas.v1.DescribeConfigsResponse.results:type_name -> barnabas.v1.DescribeConfigsResult
+	24,  // 18: barnabas.v1.DescribeConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
+	28,  // 19: barnabas.v1.DescribeConfigsResult.entries:type_name -> barnabas.v1.ConfigEntry
+	128, // 20: barnabas.v1.DescribeConfigsResult.error:type_name -> barnabas.v1.Error
+	1,   // 21: barnabas.v1.ConfigEntry.source:type_name -> barnabas.v1.ConfigSource
+	29,  // 22: barnabas.v1.ConfigEntry.synonyms:type_name -> barnabas.v1.ConfigSynonyms
+	30,  // 23: barnabas.v1.ConfigSynonyms.places:type_name -> barnabas.v1.ConfigSynonym
+	1,   // 24: barnabas.v1.ConfigSynonym.source:type_name -> barnabas.v1.ConfigSource
+	32,  // 25: barnabas.v1.IncrementalAlterConfigsRequest.resources:type_name -> barnabas.v1.AlterConfigsResource
+	24,  // 26: barnabas.v1.AlterConfigsResource.resource:type_name -> barnabas.v1.ConfigResource
+	33,  // 27: barnabas.v1.AlterConfigsResource.ops:type_name -> barnabas.v1.AlterConfigOp
+	2,   // 28: barnabas.v1.AlterConfigOp.type:type_name -> barnabas.v1.AlterConfigOpType
+	35,  // 29: barnabas.v1.IncrementalAlterConfigsResponse.results:type_name -> barnabas.v1.IncrementalAlterConfigsResult
+	24,  // 30: barnabas.v1.IncrementalAlterConfigsResult.resource:type_name -> barnabas.v1.ConfigResource
+	128, // 31: barnabas.v1.IncrementalAlterConfigsResult.error:type_name -> barnabas.v1.Error
+	37,  // 32: barnabas.v1.AlterPartitionReassignmentsRequest.partitions:type_name -> barnabas.v1.PartitionReassignment
+	39,  // 33: barnabas.v1.AlterPartitionReassignmentsResponse.results:type_name -> barnabas.v1.PartitionReassignmentResult
+	128, // 34: barnabas.v1.PartitionReassignmentResult.error:type_name -> barnabas.v1.Error
+	40,  // 35: barnabas.v1.ListPartitionReassignmentsRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	43,  // 36: barnabas.v1.ListPartitionReassignmentsResponse.reassignments:type_name -> barnabas.v1.OngoingReassignment
+	3,   // 37: barnabas.v1.ElectLeadersRequest.type:type_name -> barnabas.v1.ElectionType
+	40,  // 38: barnabas.v1.ElectLeadersRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	46,  // 39: barnabas.v1.ElectLeadersResponse.results:type_name -> barnabas.v1.ElectLeadersResult
+	128, // 40: barnabas.v1.ElectLeadersResult.error:type_name -> barnabas.v1.Error
+	47,  // 41: barnabas.v1.ElectLeadersResult.loss:type_name -> barnabas.v1.ElectionLoss
+	48,  // 42: barnabas.v1.ElectionLoss.lost_offsets:type_name -> barnabas.v1.LostOffsets
+	40,  // 43: barnabas.v1.DescribeReplicasRequest.topics:type_name -> barnabas.v1.TopicPartitions
+	51,  // 44: barnabas.v1.DescribeReplicasResponse.results:type_name -> barnabas.v1.DescribeReplicasResult
+	53,  // 45: barnabas.v1.DescribeReplicasResult.replicas:type_name -> barnabas.v1.ReplicaState
+	128, // 46: barnabas.v1.DescribeReplicasResult.error:type_name -> barnabas.v1.Error
+	52,  // 47: barnabas.v1.DescribeReplicasResult.mirror:type_name -> barnabas.v1.MirrorProgress
+	128, // 48: barnabas.v1.DescribeReplicasResult.write_error:type_name -> barnabas.v1.Error
+	128, // 49: barnabas.v1.MirrorProgress.error:type_name -> barnabas.v1.Error
+	39,  // 50: barnabas.v1.DecommissionBrokerResponse.stuck:type_name -> barnabas.v1.PartitionReassignmentResult
+	60,  // 51: barnabas.v1.DescribeQuorumResponse.voters:type_name -> barnabas.v1.QuorumReplica
+	60,  // 52: barnabas.v1.DescribeQuorumResponse.observers:type_name -> barnabas.v1.QuorumReplica
+	69,  // 53: barnabas.v1.DescribeNodesResponse.nodes:type_name -> barnabas.v1.NodeVersion
+	4,   // 54: barnabas.v1.NodeVersion.role:type_name -> barnabas.v1.NodeRole
+	72,  // 55: barnabas.v1.NodeVersion.hung_disks:type_name -> barnabas.v1.HungDisks
+	70,  // 56: barnabas.v1.NodeVersion.audit_failures:type_name -> barnabas.v1.AuditFailures
+	71,  // 57: barnabas.v1.AuditFailures.failures:type_name -> barnabas.v1.AuditFailure
+	73,  // 58: barnabas.v1.HungDisks.disks:type_name -> barnabas.v1.HungDisk
+	76,  // 59: barnabas.v1.DescribeFeaturesResponse.features:type_name -> barnabas.v1.Feature
+	78,  // 60: barnabas.v1.UpdateFeaturesRequest.updates:type_name -> barnabas.v1.FeatureUpdate
+	5,   // 61: barnabas.v1.AlterMirrorsRequest.action:type_name -> barnabas.v1.MirrorAction
+	82,  // 62: barnabas.v1.AlterMirrorsResponse.results:type_name -> barnabas.v1.AlterMirrorsResult
+	128, // 63: barnabas.v1.AlterMirrorsResult.error:type_name -> barnabas.v1.Error
+	85,  // 64: barnabas.v1.DescribeMirrorsResponse.links:type_name -> barnabas.v1.MirrorLink
+	86,  // 65: barnabas.v1.DescribeMirrorsResponse.topics:type_name -> barnabas.v1.MirrorTopic
+	125, // 66: barnabas.v1.MirrorLink.configs:type_name -> barnabas.v1.MirrorLink.ConfigsEntry
+	10,  // 67: barnabas.v1.MirrorTopic.source:type_name -> barnabas.v1.MirrorSource
+	6,   // 68: barnabas.v1.MirrorTopic.state:type_name -> barnabas.v1.MirrorState
+	87,  // 69: barnabas.v1.MirrorTopic.partitions:type_name -> barnabas.v1.MirrorPartition
+	88,  // 70: barnabas.v1.MirrorPartition.source_epochs:type_name -> barnabas.v1.SourceEpoch
+	90,  // 71: barnabas.v1.DescribeClientQuotasRequest.filters:type_name -> barnabas.v1.ClientQuotaFilter
+	92,  // 72: barnabas.v1.DescribeClientQuotasResponse.quotas:type_name -> barnabas.v1.ClientQuota
+	93,  // 73: barnabas.v1.ClientQuota.entity:type_name -> barnabas.v1.ClientQuotaEntityPart
+	126, // 74: barnabas.v1.ClientQuota.values:type_name -> barnabas.v1.ClientQuota.ValuesEntry
+	96,  // 75: barnabas.v1.DescribeLogDirsResponse.brokers:type_name -> barnabas.v1.BrokerLogDirs
+	99,  // 76: barnabas.v1.BrokerLogDirs.log_dirs:type_name -> barnabas.v1.LogDir
+	128, // 77: barnabas.v1.BrokerLogDirs.error:type_name -> barnabas.v1.Error
+	97,  // 78: barnabas.v1.BrokerLogDirs.cleanup:type_name -> barnabas.v1.CleanupStatus
+	98,  // 79: barnabas.v1.CleanupStatus.stalled:type_name -> barnabas.v1.StalledCleanup
+	100, // 80: barnabas.v1.LogDir.replicas:type_name -> barnabas.v1.LogDirReplica
+	102, // 81: barnabas.v1.AlterReplicaLogDirsRequest.replicas:type_name -> barnabas.v1.ReplicaLogDir
+	104, // 82: barnabas.v1.AlterReplicaLogDirsResponse.results:type_name -> barnabas.v1.AlterReplicaLogDirsResult
+	102, // 83: barnabas.v1.AlterReplicaLogDirsResult.replica:type_name -> barnabas.v1.ReplicaLogDir
+	128, // 84: barnabas.v1.AlterReplicaLogDirsResult.error:type_name -> barnabas.v1.Error
+	7,   // 85: barnabas.v1.DescribeHealingResponse.mode:type_name -> barnabas.v1.HealingMode
+	108, // 86: barnabas.v1.DescribeHealingResponse.moves:type_name -> barnabas.v1.HealingMove
+	108, // 87: barnabas.v1.DescribeHealingResponse.recent_moves:type_name -> barnabas.v1.HealingMove
+	107, // 88: barnabas.v1.DescribeHealingResponse.under_replicated_internal_topics:type_name -> barnabas.v1.InternalTopicNames
+	7,   // 89: barnabas.v1.AlterHealingRequest.mode:type_name -> barnabas.v1.HealingMode
+	113, // 90: barnabas.v1.DescribeMemoryResponse.processes:type_name -> barnabas.v1.ProcessMemory
+	114, // 91: barnabas.v1.ProcessMemory.uses:type_name -> barnabas.v1.MemoryUsage
+	115, // 92: barnabas.v1.ProcessMemory.clients:type_name -> barnabas.v1.ClientMemory
+	128, // 93: barnabas.v1.ProcessMemory.error:type_name -> barnabas.v1.Error
+	120, // 94: barnabas.v1.StartScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
+	120, // 95: barnabas.v1.DescribeScrubResponse.nodes:type_name -> barnabas.v1.NodeScrub
+	4,   // 96: barnabas.v1.NodeScrub.role:type_name -> barnabas.v1.NodeRole
+	121, // 97: barnabas.v1.NodeScrub.disks:type_name -> barnabas.v1.DiskScrub
+	128, // 98: barnabas.v1.NodeScrub.error:type_name -> barnabas.v1.Error
+	122, // 99: barnabas.v1.DiskScrub.copies:type_name -> barnabas.v1.DiskCopies
+	8,   // 100: barnabas.v1.AdminService.CreateTopics:input_type -> barnabas.v1.CreateTopicsRequest
+	17,  // 101: barnabas.v1.AdminService.DeleteTopics:input_type -> barnabas.v1.DeleteTopicsRequest
+	20,  // 102: barnabas.v1.AdminService.CreatePartitions:input_type -> barnabas.v1.CreatePartitionsRequest
+	25,  // 103: barnabas.v1.AdminService.DescribeConfigs:input_type -> barnabas.v1.DescribeConfigsRequest
+	31,  // 104: barnabas.v1.AdminService.IncrementalAlterConfigs:input_type -> barnabas.v1.IncrementalAlterConfigsRequest
+	89,  // 105: barnabas.v1.AdminService.DescribeClientQuotas:input_type -> barnabas.v1.DescribeClientQuotasRequest
+	14,  // 106: barnabas.v1.AdminService.DescribeTenants:input_type -> barnabas.v1.DescribeTenantsRequest
+	36,  // 107: barnabas.v1.AdminService.AlterPartitionReassignments:input_type -> barnabas.v1.AlterPartitionReassignmentsRequest
+	41,  // 108: barnabas.v1.AdminService.ListPartitionReassignments:input_type -> barnabas.v1.ListPartitionReassignmentsRequest
+	44,  // 109: barnabas.v1.AdminService.ElectLeaders:input_type -> barnabas.v1.ElectLeadersRequest
+	49,  // 110: barnabas.v1.AdminService.DescribeReplicas:input_type -> barnabas.v1.DescribeReplicasRequest
+	54,  // 111: barnabas.v1.AdminService.DecommissionBroker:input_type -> barnabas.v1.DecommissionBrokerRequest
+	56,  // 112: barnabas.v1.AdminService.UnregisterBroker:input_type -> barnabas.v1.UnregisterBrokerRequest
+	105, // 113: barnabas.v1.AdminService.DescribeHealing:input_type -> barnabas.v1.DescribeHealingRequest
+	109, // 114: barnabas.v1.AdminService.AlterHealing:input_type -> barnabas.v1.AlterHealingRequest
+	58,  // 115: barnabas.v1.AdminService.DescribeQuorum:input_type -> barnabas.v1.DescribeQuorumRequest
+	61,  // 116: barnabas.v1.AdminService.AddVoter:input_type -> barnabas.v1.AddVoterRequest
+	63,  // 117: barnabas.v1.AdminService.RemoveVoter:input_type -> barnabas.v1.RemoveVoterRequest
+	65,  // 118: barnabas.v1.AdminService.TransferQuorumLeadership:input_type -> barnabas.v1.TransferQuorumLeadershipRequest
+	67,  // 119: barnabas.v1.AdminService.DescribeNodes:input_type -> barnabas.v1.DescribeNodesRequest
+	74,  // 120: barnabas.v1.AdminService.DescribeFeatures:input_type -> barnabas.v1.DescribeFeaturesRequest
+	77,  // 121: barnabas.v1.AdminService.UpdateFeatures:input_type -> barnabas.v1.UpdateFeaturesRequest
+	80,  // 122: barnabas.v1.AdminService.AlterMirrors:input_type -> barnabas.v1.AlterMirrorsRequest
+	83,  // 123: barnabas.v1.AdminService.DescribeMirrors:input_type -> barnabas.v1.DescribeMirrorsRequest
+	94,  // 124: barnabas.v1.AdminService.DescribeLogDirs:input_type -> barnabas.v1.DescribeLogDirsRequest
+	101, // 125: barnabas.v1.AdminService.AlterReplicaLogDirs:input_type -> barnabas.v1.AlterReplicaLogDirsRequest
+	111, // 126: barnabas.v1.AdminService.DescribeMemory:input_type -> barnabas.v1.DescribeMemoryRequest
+	116, // 127: barnabas.v1.AdminService.StartScrub:input_type -> barnabas.v1.StartScrubRequest
+	118, // 128: barnabas.v1.AdminService.DescribeScrub:input_type -> barnabas.v1.DescribeScrubRequest
+	12,  // 129: barnabas.v1.AdminService.CreateTopics:output_type -> barnabas.v1.CreateTopicsResponse
+	18,  // 130: barnabas.v1.AdminService.DeleteTopics:output_type -> barnabas.v1.DeleteTopicsResponse
+	22,  // 131: barnabas.v1.AdminService.CreatePartitions:output_type -> barnabas.v1.CreatePartitionsResponse
+	26,  // 132: barnabas.v1.AdminService.DescribeConfigs:output_type -> barnabas.v1.DescribeConfigsResponse
+	34,  // 133: barnabas.v1.AdminService.IncrementalAlterConfigs:output_type -> barnabas.v1.IncrementalAlterConfigsResponse
+	91,  // 134: barnabas.v1.AdminService.DescribeClientQuotas:output_type -> barnabas.v1.DescribeClientQuotasResponse
+	15,  // 135: barnabas.v1.AdminService.DescribeTenants:output_type -> barnabas.v1.DescribeTenantsResponse
+	38,  // 136: barnabas.v1.AdminService.AlterPartitionReassignments:output_type -> barnabas.v1.AlterPartitionReassignmentsResponse
+	42,  // 137: barnabas.v1.AdminService.ListPartitionReassignments:output_type -> barnabas.v1.ListPartitionReassignmentsResponse
+	45,  // 138: barnabas.v1.AdminService.ElectLeaders:output_type -> barnabas.v1.ElectLeadersResponse
+	50,  // 139: barnabas.v1.AdminService.DescribeReplicas:output_type -> barnabas.v1.DescribeReplicasResponse
+	55,  // 140: barnabas.v1.AdminService.DecommissionBroker:output_type -> barnabas.v1.DecommissionBrokerResponse
+	57,  // 141: barnabas.v1.AdminService.UnregisterBroker:output_type -> barnabas.v1.UnregisterBrokerResponse
+	106, // 142: barnabas.v1.AdminService.DescribeHealing:output_type -> barnabas.v1.DescribeHealingResponse
+	110, // 143: barnabas.v1.AdminService.AlterHealing:output_type -> barnabas.v1.AlterHealingResponse
+	59,  // 144: barnabas.v1.AdminService.DescribeQuorum:output_type -> barnabas.v1.DescribeQuorumResponse
+	62,  // 145: barnabas.v1.AdminService.AddVoter:output_type -> barnabas.v1.AddVoterResponse
+	64,  // 146: barnabas.v1.AdminService.RemoveVoter:output_type -> barnabas.v1.RemoveVoterResponse
+	66,  // 147: barnabas.v1.AdminService.TransferQuorumLeadership:output_type -> barnabas.v1.TransferQuorumLeadershipResponse
+	68,  // 148: barnabas.v1.AdminService.DescribeNodes:output_type -> barnabas.v1.DescribeNodesResponse
+	75,  // 149: barnabas.v1.AdminService.DescribeFeatures:output_type -> barnabas.v1.DescribeFeaturesResponse
+	79,  // 150: barnabas.v1.AdminService.UpdateFeatures:output_type -> barnabas.v1.UpdateFeaturesResponse
+	81,  // 151: barnabas.v1.AdminService.AlterMirrors:output_type -> barnabas.v1.AlterMirrorsResponse
+	84,  // 152: barnabas.v1.AdminService.DescribeMirrors:output_type -> barnabas.v1.DescribeMirrorsResponse
+	95,  // 153: barnabas.v1.AdminService.DescribeLogDirs:output_type -> barnabas.v1.DescribeLogDirsResponse
+	103, // 154: barnabas.v1.AdminService.AlterReplicaLogDirs:output_type -> barnabas.v1.AlterReplicaLogDirsResponse
+	112, // 155: barnabas.v1.AdminService.DescribeMemory:output_type -> barnabas.v1.DescribeMemoryResponse
+	117, // 156: barnabas.v1.AdminService.StartScrub:output_type -> barnabas.v1.StartScrubResponse
+	119, // 157: barnabas.v1.AdminService.DescribeScrub:output_type -> barnabas.v1.DescribeScrubResponse
+	129, // [129:158] is the sub-list for method output_type
+	100, // [100:129] is the sub-list for method input_type
+	100, // [100:100] is the sub-list for extension type_name
+	100, // [100:100] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_admin_service_proto_init() }
@@ -8980,6 +8994,7 @@ func file_barnabas_v1_admin_service_proto_init() {
 		return
 	}
 	file_barnabas_v1_error_proto_init()
+	file_barnabas_v1_metadata_service_proto_init()
 	file_barnabas_v1_admin_service_proto_msgTypes[1].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[4].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[10].OneofWrappers = []any{}

@@ -142,7 +142,10 @@ type Topic struct {
 	// Sorted by partition number.
 	Partitions []*Partition `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// Set if the topic cannot be described. The only other field set is then the name.
-	Error         *Error `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// The last time that partitions were added to the topic, or to the topic that it mirrors or was restored from. Absent
+	// if no such change is recorded, and from earlier releases.
+	LastGrowth    *PartitionGrowth `protobuf:"bytes,6,opt,name=last_growth,json=lastGrowth,proto3,oneof" json:"last_growth,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -212,6 +215,68 @@ func (x *Topic) GetError() *Error {
 	return nil
 }
 
+func (x *Topic) GetLastGrowth() *PartitionGrowth {
+	if x != nil {
+		return x.LastGrowth
+	}
+	return nil
+}
+
+// An addition of partitions to a topic, which moves keys to other partitions.
+type PartitionGrowth struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The partition count before the change.
+	PreviousCount int32 `protobuf:"varint,1,opt,name=previous_count,json=previousCount,proto3" json:"previous_count,omitempty"`
+	// The time of the change, in milliseconds since the Unix epoch.
+	TimeMs        int64 `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartitionGrowth) Reset() {
+	*x = PartitionGrowth{}
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartitionGrowth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartitionGrowth) ProtoMessage() {}
+
+func (x *PartitionGrowth) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartitionGrowth.ProtoReflect.Descriptor instead.
+func (*PartitionGrowth) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PartitionGrowth) GetPreviousCount() int32 {
+	if x != nil {
+		return x.PreviousCount
+	}
+	return 0
+}
+
+func (x *PartitionGrowth) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 // A partition.
 type Partition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -246,7 +311,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[2]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -258,7 +323,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[2]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -271,7 +336,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{2}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Partition) GetPartition() int32 {
@@ -372,7 +437,7 @@ type PartitionLineage struct {
 
 func (x *PartitionLineage) Reset() {
 	*x = PartitionLineage{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -384,7 +449,7 @@ func (x *PartitionLineage) String() string {
 func (*PartitionLineage) ProtoMessage() {}
 
 func (x *PartitionLineage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -397,7 +462,7 @@ func (x *PartitionLineage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionLineage.ProtoReflect.Descriptor instead.
 func (*PartitionLineage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{3}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PartitionLineage) GetVersion() int32 {
@@ -453,7 +518,7 @@ type AncestorLog struct {
 
 func (x *AncestorLog) Reset() {
 	*x = AncestorLog{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -465,7 +530,7 @@ func (x *AncestorLog) String() string {
 func (*AncestorLog) ProtoMessage() {}
 
 func (x *AncestorLog) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -478,7 +543,7 @@ func (x *AncestorLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AncestorLog.ProtoReflect.Descriptor instead.
 func (*AncestorLog) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{4}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AncestorLog) GetTopicId() string {
@@ -524,7 +589,7 @@ type LostReplica struct {
 
 func (x *LostReplica) Reset() {
 	*x = LostReplica{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -536,7 +601,7 @@ func (x *LostReplica) String() string {
 func (*LostReplica) ProtoMessage() {}
 
 func (x *LostReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -549,7 +614,7 @@ func (x *LostReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostReplica.ProtoReflect.Descriptor instead.
 func (*LostReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{5}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LostReplica) GetBrokerId() int32 {
@@ -588,7 +653,7 @@ type GetMetadataRequest struct {
 
 func (x *GetMetadataRequest) Reset() {
 	*x = GetMetadataRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -600,7 +665,7 @@ func (x *GetMetadataRequest) String() string {
 func (*GetMetadataRequest) ProtoMessage() {}
 
 func (x *GetMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -613,7 +678,7 @@ func (x *GetMetadataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetadataRequest.ProtoReflect.Descriptor instead.
 func (*GetMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{6}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetMetadataRequest) GetTopics() []string {
@@ -659,7 +724,7 @@ type GetMetadataResponse struct {
 
 func (x *GetMetadataResponse) Reset() {
 	*x = GetMetadataResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +736,7 @@ func (x *GetMetadataResponse) String() string {
 func (*GetMetadataResponse) ProtoMessage() {}
 
 func (x *GetMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +749,7 @@ func (x *GetMetadataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetadataResponse.ProtoReflect.Descriptor instead.
 func (*GetMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{7}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetMetadataResponse) GetClusterId() string {
@@ -740,7 +805,7 @@ type WatchMetadataRequest struct {
 
 func (x *WatchMetadataRequest) Reset() {
 	*x = WatchMetadataRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -752,7 +817,7 @@ func (x *WatchMetadataRequest) String() string {
 func (*WatchMetadataRequest) ProtoMessage() {}
 
 func (x *WatchMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -765,7 +830,7 @@ func (x *WatchMetadataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchMetadataRequest.ProtoReflect.Descriptor instead.
 func (*WatchMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{8}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WatchMetadataRequest) GetTopics() []string {
@@ -805,7 +870,7 @@ type WatchMetadataResponse struct {
 
 func (x *WatchMetadataResponse) Reset() {
 	*x = WatchMetadataResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +882,7 @@ func (x *WatchMetadataResponse) String() string {
 func (*WatchMetadataResponse) ProtoMessage() {}
 
 func (x *WatchMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +895,7 @@ func (x *WatchMetadataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchMetadataResponse.ProtoReflect.Descriptor instead.
 func (*WatchMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{9}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WatchMetadataResponse) GetFull() bool {
@@ -905,7 +970,7 @@ type DescribeClusterRequest struct {
 
 func (x *DescribeClusterRequest) Reset() {
 	*x = DescribeClusterRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +982,7 @@ func (x *DescribeClusterRequest) String() string {
 func (*DescribeClusterRequest) ProtoMessage() {}
 
 func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +995,7 @@ func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{10}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{11}
 }
 
 // The cluster.
@@ -954,7 +1019,7 @@ type DescribeClusterResponse struct {
 
 func (x *DescribeClusterResponse) Reset() {
 	*x = DescribeClusterResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1031,7 @@ func (x *DescribeClusterResponse) String() string {
 func (*DescribeClusterResponse) ProtoMessage() {}
 
 func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1044,7 @@ func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{11}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DescribeClusterResponse) GetClusterId() string {
@@ -1035,7 +1100,7 @@ type MetadataHistory struct {
 
 func (x *MetadataHistory) Reset() {
 	*x = MetadataHistory{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1112,7 @@ func (x *MetadataHistory) String() string {
 func (*MetadataHistory) ProtoMessage() {}
 
 func (x *MetadataHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1125,7 @@ func (x *MetadataHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataHistory.ProtoReflect.Descriptor instead.
 func (*MetadataHistory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{12}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MetadataHistory) GetBranches() []*HistoryBranch {
@@ -1083,7 +1148,7 @@ type HistoryBranch struct {
 
 func (x *HistoryBranch) Reset() {
 	*x = HistoryBranch{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +1160,7 @@ func (x *HistoryBranch) String() string {
 func (*HistoryBranch) ProtoMessage() {}
 
 func (x *HistoryBranch) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1108,7 +1173,7 @@ func (x *HistoryBranch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryBranch.ProtoReflect.Descriptor instead.
 func (*HistoryBranch) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{13}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *HistoryBranch) GetId() string {
@@ -1140,7 +1205,7 @@ type ControllerNode struct {
 
 func (x *ControllerNode) Reset() {
 	*x = ControllerNode{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +1217,7 @@ func (x *ControllerNode) String() string {
 func (*ControllerNode) ProtoMessage() {}
 
 func (x *ControllerNode) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +1230,7 @@ func (x *ControllerNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerNode.ProtoReflect.Descriptor instead.
 func (*ControllerNode) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{14}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ControllerNode) GetId() int32 {
@@ -1204,7 +1269,7 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\x0fdecommissioning\x18\a \x01(\bR\x0fdecommissioning\x12\x1d\n" +
 	"\amachine\x18\b \x01(\tH\x00R\amachine\x88\x01\x01B\n" +
 	"\n" +
-	"\b_machine\"\xb4\x01\n" +
+	"\b_machine\"\x88\x02\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1a\n" +
@@ -1212,7 +1277,13 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2\x16.barnabas.v1.PartitionR\n" +
 	"partitions\x12(\n" +
-	"\x05error\x18\x05 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xd4\x03\n" +
+	"\x05error\x18\x05 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12B\n" +
+	"\vlast_growth\x18\x06 \x01(\v2\x1c.barnabas.v1.PartitionGrowthH\x00R\n" +
+	"lastGrowth\x88\x01\x01B\x0e\n" +
+	"\f_last_growth\"Q\n" +
+	"\x0fPartitionGrowth\x12%\n" +
+	"\x0eprevious_count\x18\x01 \x01(\x05R\rpreviousCount\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"\xd4\x03\n" +
 	"\tPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\x05R\x06leader\x12!\n" +
@@ -1316,50 +1387,52 @@ func file_barnabas_v1_metadata_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_metadata_service_proto_rawDescData
 }
 
-var file_barnabas_v1_metadata_service_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_barnabas_v1_metadata_service_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_barnabas_v1_metadata_service_proto_goTypes = []any{
 	(*Broker)(nil),                  // 0: barnabas.v1.Broker
 	(*Topic)(nil),                   // 1: barnabas.v1.Topic
-	(*Partition)(nil),               // 2: barnabas.v1.Partition
-	(*PartitionLineage)(nil),        // 3: barnabas.v1.PartitionLineage
-	(*AncestorLog)(nil),             // 4: barnabas.v1.AncestorLog
-	(*LostReplica)(nil),             // 5: barnabas.v1.LostReplica
-	(*GetMetadataRequest)(nil),      // 6: barnabas.v1.GetMetadataRequest
-	(*GetMetadataResponse)(nil),     // 7: barnabas.v1.GetMetadataResponse
-	(*WatchMetadataRequest)(nil),    // 8: barnabas.v1.WatchMetadataRequest
-	(*WatchMetadataResponse)(nil),   // 9: barnabas.v1.WatchMetadataResponse
-	(*DescribeClusterRequest)(nil),  // 10: barnabas.v1.DescribeClusterRequest
-	(*DescribeClusterResponse)(nil), // 11: barnabas.v1.DescribeClusterResponse
-	(*MetadataHistory)(nil),         // 12: barnabas.v1.MetadataHistory
-	(*HistoryBranch)(nil),           // 13: barnabas.v1.HistoryBranch
-	(*ControllerNode)(nil),          // 14: barnabas.v1.ControllerNode
-	(*Error)(nil),                   // 15: barnabas.v1.Error
+	(*PartitionGrowth)(nil),         // 2: barnabas.v1.PartitionGrowth
+	(*Partition)(nil),               // 3: barnabas.v1.Partition
+	(*PartitionLineage)(nil),        // 4: barnabas.v1.PartitionLineage
+	(*AncestorLog)(nil),             // 5: barnabas.v1.AncestorLog
+	(*LostReplica)(nil),             // 6: barnabas.v1.LostReplica
+	(*GetMetadataRequest)(nil),      // 7: barnabas.v1.GetMetadataRequest
+	(*GetMetadataResponse)(nil),     // 8: barnabas.v1.GetMetadataResponse
+	(*WatchMetadataRequest)(nil),    // 9: barnabas.v1.WatchMetadataRequest
+	(*WatchMetadataResponse)(nil),   // 10: barnabas.v1.WatchMetadataResponse
+	(*DescribeClusterRequest)(nil),  // 11: barnabas.v1.DescribeClusterRequest
+	(*DescribeClusterResponse)(nil), // 12: barnabas.v1.DescribeClusterResponse
+	(*MetadataHistory)(nil),         // 13: barnabas.v1.MetadataHistory
+	(*HistoryBranch)(nil),           // 14: barnabas.v1.HistoryBranch
+	(*ControllerNode)(nil),          // 15: barnabas.v1.ControllerNode
+	(*Error)(nil),                   // 16: barnabas.v1.Error
 }
 var file_barnabas_v1_metadata_service_proto_depIdxs = []int32{
-	2,  // 0: barnabas.v1.Topic.partitions:type_name -> barnabas.v1.Partition
-	15, // 1: barnabas.v1.Topic.error:type_name -> barnabas.v1.Error
-	5,  // 2: barnabas.v1.Partition.lost_replicas:type_name -> barnabas.v1.LostReplica
-	3,  // 3: barnabas.v1.Partition.lineage:type_name -> barnabas.v1.PartitionLineage
-	4,  // 4: barnabas.v1.PartitionLineage.ancestors:type_name -> barnabas.v1.AncestorLog
-	0,  // 5: barnabas.v1.GetMetadataResponse.brokers:type_name -> barnabas.v1.Broker
-	1,  // 6: barnabas.v1.GetMetadataResponse.topics:type_name -> barnabas.v1.Topic
-	0,  // 7: barnabas.v1.WatchMetadataResponse.brokers:type_name -> barnabas.v1.Broker
-	1,  // 8: barnabas.v1.WatchMetadataResponse.topics:type_name -> barnabas.v1.Topic
-	0,  // 9: barnabas.v1.DescribeClusterResponse.brokers:type_name -> barnabas.v1.Broker
-	14, // 10: barnabas.v1.DescribeClusterResponse.controllers:type_name -> barnabas.v1.ControllerNode
-	12, // 11: barnabas.v1.DescribeClusterResponse.history:type_name -> barnabas.v1.MetadataHistory
-	13, // 12: barnabas.v1.MetadataHistory.branches:type_name -> barnabas.v1.HistoryBranch
-	6,  // 13: barnabas.v1.MetadataService.GetMetadata:input_type -> barnabas.v1.GetMetadataRequest
-	8,  // 14: barnabas.v1.MetadataService.WatchMetadata:input_type -> barnabas.v1.WatchMetadataRequest
-	10, // 15: barnabas.v1.MetadataService.DescribeCluster:input_type -> barnabas.v1.DescribeClusterRequest
-	7,  // 16: barnabas.v1.MetadataService.GetMetadata:output_type -> barnabas.v1.GetMetadataResponse
-	9,  // 17: barnabas.v1.MetadataService.WatchMetadata:output_type -> barnabas.v1.WatchMetadataResponse
-	11, // 18: barnabas.v1.MetadataService.DescribeCluster:output_type -> barnabas.v1.DescribeClusterResponse
-	16, // [16:19] is the sub-list for method output_type
-	13, // [13:16] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	3,  // 0: barnabas.v1.Topic.partitions:type_name -> barnabas.v1.Partition
+	16, // 1: barnabas.v1.Topic.error:type_name -> barnabas.v1.Error
+	2,  // 2: barnabas.v1.Topic.last_growth:type_name -> barnabas.v1.PartitionGrowth
+	6,  // 3: barnabas.v1.Partition.lost_replicas:type_name -> barnabas.v1.LostReplica
+	4,  // 4: barnabas.v1.Partition.lineage:type_name -> barnabas.v1.PartitionLineage
+	5,  // 5: barnabas.v1.PartitionLineage.ancestors:type_name -> barnabas.v1.AncestorLog
+	0,  // 6: barnabas.v1.GetMetadataResponse.brokers:type_name -> barnabas.v1.Broker
+	1,  // 7: barnabas.v1.GetMetadataResponse.topics:type_name -> barnabas.v1.Topic
+	0,  // 8: barnabas.v1.WatchMetadataResponse.brokers:type_name -> barnabas.v1.Broker
+	1,  // 9: barnabas.v1.WatchMetadataResponse.topics:type_name -> barnabas.v1.Topic
+	0,  // 10: barnabas.v1.DescribeClusterResponse.brokers:type_name -> barnabas.v1.Broker
+	15, // 11: barnabas.v1.DescribeClusterResponse.controllers:type_name -> barnabas.v1.ControllerNode
+	13, // 12: barnabas.v1.DescribeClusterResponse.history:type_name -> barnabas.v1.MetadataHistory
+	14, // 13: barnabas.v1.MetadataHistory.branches:type_name -> barnabas.v1.HistoryBranch
+	7,  // 14: barnabas.v1.MetadataService.GetMetadata:input_type -> barnabas.v1.GetMetadataRequest
+	9,  // 15: barnabas.v1.MetadataService.WatchMetadata:input_type -> barnabas.v1.WatchMetadataRequest
+	11, // 16: barnabas.v1.MetadataService.DescribeCluster:input_type -> barnabas.v1.DescribeClusterRequest
+	8,  // 17: barnabas.v1.MetadataService.GetMetadata:output_type -> barnabas.v1.GetMetadataResponse
+	10, // 18: barnabas.v1.MetadataService.WatchMetadata:output_type -> barnabas.v1.WatchMetadataResponse
+	12, // 19: barnabas.v1.MetadataService.DescribeCluster:output_type -> barnabas.v1.DescribeClusterResponse
+	17, // [17:20] is the sub-list for method output_type
+	14, // [14:17] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_metadata_service_proto_init() }
@@ -1369,19 +1442,20 @@ func file_barnabas_v1_metadata_service_proto_init() {
 	}
 	file_barnabas_v1_error_proto_init()
 	file_barnabas_v1_metadata_service_proto_msgTypes[0].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[2].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[1].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[3].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[4].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[7].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[9].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[11].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[8].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[10].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_metadata_service_proto_rawDesc), len(file_barnabas_v1_metadata_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -4,7 +4,7 @@
  * Protocol: docs/protocols/added-partitions.md.
  */
 import { REQUEST_MEMORY_MS } from '@barnabas/protocol';
-import type { internal } from '@barnabas/protocol';
+import type { internal, v1 } from '@barnabas/protocol';
 import { GROWTH_PREFIX, stateRecord } from './controller-state.js';
 import { effectiveTopicValue } from './effective-config.js';
 import type { ConfiguredBroker } from './effective-config.js';
@@ -40,12 +40,29 @@ function recentGrowthOf(image: State, topicId: string, nowMs: number): Growth[] 
 /** Records that partitions are added to `topic`, which is the topic before the change. */
 export function growthRecord(image: State, topic: TopicImage, nowMs: number): internal.MetadataRecord {
   const changes = [...recentGrowthOf(image, topic.id, nowMs), { count: topic.partitions.length, atMs: nowMs }];
-  return stateRecord(GROWTH_PREFIX + topic.id, changes.map(({ count, atMs }) => `${count}@${atMs}`).join());
+  return recordOf(topic.id, changes);
+}
+
+/** Records that the source of a new mirror had grown, so that the mirror's keys are in several partitions too. */
+export function inheritedGrowthRecord(
+  topicId: string,
+  { previousCount, timeMs }: v1.PartitionGrowth,
+): internal.MetadataRecord {
+  return recordOf(topicId, [{ count: previousCount, atMs: timeMs }]);
+}
+
+function recordOf(topicId: string, changes: readonly Growth[]): internal.MetadataRecord {
+  return stateRecord(GROWTH_PREFIX + topicId, changes.map(({ count, atMs }) => `${count}@${atMs}`).join());
+}
+
+export function lastGrowth(image: State, topicId: string): v1.PartitionGrowth | undefined {
+  const last = growthOf(image, topicId).at(-1);
+  return last && { previousCount: last.count, timeMs: last.atMs };
 }
 
 /** When partitions were last added to the topic, or undefined if no such change is recorded. */
 export function lastGrowthMs(image: State, topicId: string): number | undefined {
-  return growthOf(image, topicId).at(-1)?.atMs;
+  return lastGrowth(image, topicId)?.timeMs;
 }
 
 /** The partition counts by which a request that is retried now may have been partitioned. The current one is first. */

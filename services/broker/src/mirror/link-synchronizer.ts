@@ -220,7 +220,7 @@ export class LinkSynchronizer {
     const { link, config } = this.source;
     const image = this.#parts.image();
     const topics: v1.NewTopic[] = [];
-    for (const { name, topicId, partitions } of wanted) {
+    for (const { name, topicId, partitions, lastGrowth: sourceGrowth } of wanted) {
       const localName = `${config['topic.prefix']}${name}`;
       const clusters = [...pathOf(source.get(topicId)), this.source.knownClusterId];
       // The topic's records originate in this cluster, so mirroring it would create a cycle.
@@ -231,7 +231,14 @@ export class LinkSynchronizer {
         continue;
       }
       const mirror = { link, topic: name, topicId, clusters };
-      topics.push({ name: localName, partitions: partitions.length, assignments: [], configs: {}, mirror });
+      topics.push({
+        name: localName,
+        partitions: partitions.length,
+        assignments: [],
+        configs: {},
+        mirror,
+        sourceGrowth,
+      });
     }
     if (topics.length === 0) return;
     const rules = await this.#settingRules();

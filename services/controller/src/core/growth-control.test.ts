@@ -1,4 +1,4 @@
-import { recentPartitionCounts } from '@barnabas/metadata';
+import { lastGrowthMs, recentPartitionCounts } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import { CoreCluster } from '../test-kit/core-cluster.js';
 import { alterConfigs } from './config-control.js';
@@ -45,6 +45,19 @@ test('a mirror follows its source in both respects', () => {
   configure(MIRROR, 'west', { 'bootstrap.servers': 'west:7600' });
   core.createTopic('a', { mirror: { link: 'west', topic: 'a', topicId: 'theirs', clusters: [] } });
   expect([grow('a', 2), configure(TOPIC, 'a', INDEX), grow('a', 3)]).toEqual([undefined, undefined, undefined]);
+});
+
+test('only a mirror inherits the growth of its source, which must have had fewer partitions', () => {
+  configure(MIRROR, 'west', { 'bootstrap.servers': 'west:7600' });
+  const mirror = { link: 'west', topic: 'a', topicId: 'theirs', clusters: [] };
+  const create = (previousCount: number, more = {}) => {
+    const topics = [{ name: 'a', partitions: 2, sourceGrowth: { previousCount, timeMs: 5 }, ...more }];
+    return core.run(core.topics.createTopics(core.image, v1.CreateTopicsRequest.create({ topics })))[0];
+  };
+  for (const rejected of [create(1), create(0, { mirror }), create(2, { mirror })])
+    expect(rejected?.error?.message).toContain('source_growth requires');
+  const topicId = create(1, { mirror })?.topicId ?? '';
+  expect(lastGrowthMs(core.image, topicId)).toBe(5);
 });
 
 test('earlier partition counts are known while requests may be retried, and are deleted with their topic', () => {

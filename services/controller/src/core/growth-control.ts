@@ -6,6 +6,7 @@ import {
   MOVED_KEYS_ADVICE,
   growthRecord,
   hasControllerState,
+  inheritedGrowthRecord,
   isMirror,
   lastGrowthMs,
   remoteBroker,
@@ -13,7 +14,7 @@ import {
 } from '@barnabas/metadata';
 import type { ConfiguredBroker, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
-import type { internal } from '@barnabas/protocol';
+import type { internal, v1 } from '@barnabas/protocol';
 import { Plan } from './decision.js';
 
 /** Returns the records that belong in the unit of the new partitions. Throws INVALID_PARTITIONS. */
@@ -31,6 +32,25 @@ export function planGrowth(
     );
   }
   return hasControllerState(image) ? [growthRecord(image, topic, nowMs)] : [];
+}
+
+/** Returns the records that belong in the unit of a new topic with `count` partitions. Throws INVALID_REQUEST. */
+export function planInheritedGrowth(
+  image: MetadataImage,
+  { name, mirror, sourceGrowth }: v1.NewTopic,
+  topicId: string,
+  count: number,
+): internal.MetadataRecord[] {
+  if (sourceGrowth === undefined) return [];
+  const { previousCount } = sourceGrowth;
+  if (mirror === undefined || previousCount < 1 || previousCount >= count) {
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `Cannot create topic ${name}: source_growth requires a mirror, and a previous count below its ${count} partitions, but has ${previousCount}. Omit the field.`,
+      { topic: name },
+    );
+  }
+  return hasControllerState(image) ? [inheritedGrowthRecord(topicId, sourceGrowth)] : [];
 }
 
 /** Throws INVALID_CONFIG if the records enable the key index of a topic to which partitions were added. */

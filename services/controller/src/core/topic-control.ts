@@ -18,7 +18,7 @@ import type { internal } from '@barnabas/protocol';
 import { initialTopicConfig } from './config-control.js';
 import { Plan, reply, rejection } from './decision.js';
 import type { Decision } from './decision.js';
-import { planGrowth } from './growth-control.js';
+import { planGrowth, planInheritedGrowth } from './growth-control.js';
 import { MAX_NEW_PARTITIONS_PER_REQUEST, MAX_PARTITIONS_PER_TOPIC } from './limits.js';
 import { checkLinkOf, checkMirrorsVersion, checkNotOnStandby } from './mirror-control.js';
 import { targetOf } from './partition-change.js';
@@ -167,6 +167,7 @@ export class TopicControl {
       ...(mirror === undefined ? [] : [mirrorRecord(topicId, mirror)]),
       ...initialTopicConfig(name, topic.configs),
       ...partitionRecords(plan.image, topicId, assignments, 0),
+      ...planInheritedGrowth(plan.image, topic, topicId, count),
     ]);
     budget.take(count);
     return { name, topicId, partitions: count, replicationFactor, error: undefined };

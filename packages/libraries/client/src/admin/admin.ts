@@ -720,8 +720,8 @@ function toWireTarget(topic: string, partition: number, replicas: readonly numbe
   throw new BarnabasError('INVALID_REPLICA_ASSIGNMENT', text, { topic, partition });
 }
 
-function describe({ name, topicId, internal, partitions }: v1.Topic): TopicDescription {
-  return { name, topicId, internal, partitions };
+function describe({ name, topicId, internal, partitions, lastGrowth }: v1.Topic): TopicDescription {
+  return { name, topicId, internal, partitions, ...(lastGrowth && { lastGrowth }) };
 }
 
 function missingTopicError(name: string): v1.Topic {

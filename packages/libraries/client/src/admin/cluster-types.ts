@@ -65,6 +65,8 @@ export interface LostReplica {
 export interface TopicDescription extends Omit<TopicMetadata, 'partitions'> {
   /** Indexed by partition number. */
   readonly partitions: readonly PartitionDescription[];
+  /** The partition count before partitions were last added, and the time of that change. Absent if none is recorded. */
+  readonly lastGrowth?: { readonly previousCount: number; readonly timeMs: number };
 }
 
 /** Selects the given partitions of a topic, or all of them. */

@@ -90,7 +90,9 @@ async function getMetadata(
   const { image } = source;
   const describe = (name: string): v1.Topic => {
     const topic = image.topics.named(name);
-    return topic === undefined ? topicError(name, rejections.get(name) ?? missingTopic(name)) : topicMessage(topic);
+    return topic === undefined
+      ? topicError(name, rejections.get(name) ?? missingTopic(name))
+      : topicMessage(image, topic);
   };
   return {
     clusterId: image.clusterId,

@@ -86,7 +86,8 @@ export class MetadataWatches implements MetadataPublisher {
   #sendFull(watcher: Watcher): void {
     const { image } = this.source;
     const { names, listener } = watcher;
-    const topics = names === undefined ? allTopics(image) : namedTopics(image, names).map(topicMessage);
+    const topics =
+      names === undefined ? allTopics(image) : namedTopics(image, names).map((topic) => topicMessage(image, topic));
     const removedTopics = [...(names ?? [])].filter((name) => image.topics.named(name) === undefined);
     const brokers = allBrokers(image, listener);
     watcher.hasMissedChanges = false;
@@ -106,7 +107,7 @@ export class MetadataWatches implements MetadataPublisher {
   ): v1.WatchMetadataResponse {
     const watched = (topic: TopicImage) => names === undefined || names.has(topic.name);
     const message = this.#message(image);
-    for (const { topic } of changes.changedTopics) if (watched(topic)) message.topics.push(topicMessage(topic));
+    for (const { topic } of changes.changedTopics) if (watched(topic)) message.topics.push(topicMessage(image, topic));
     for (const topic of changes.removedTopics.values()) {
       // A topic that was recreated under the same name appears in `topics` with its new id.
       if (watched(topic) && image.topics.named(topic.name) === undefined) message.removedTopics.push(topic.name);

@@ -6,6 +6,7 @@ import {
   clientEndpointOf,
   isDamagedReplica,
   isInternalTopic,
+  lastGrowth,
   lineageMessage,
   lostReplicaMessages,
   topicNameProblem,
@@ -14,7 +15,8 @@ import type { BrokerImage, MetadataImage, TopicImage } from '@barnabas/metadata'
 
 const converted = new WeakMap<TopicImage, v1.Topic>();
 
-export function topicMessage(topic: TopicImage): v1.Topic {
+/** The growth of a topic is recorded together with its partitions, so it can be cached with them. */
+export function topicMessage(image: MetadataImage, topic: TopicImage): v1.Topic {
   const known = converted.get(topic);
   if (known !== undefined) return known;
   const message: v1.Topic = {
@@ -35,6 +37,7 @@ export function topicMessage(topic: TopicImage): v1.Topic {
       ...(topic.mirror && { lineage: lineageMessage(topic, state) }),
     })),
     error: undefined,
+    lastGrowth: lastGrowth(image, topic.id),
   };
   converted.set(topic, message);
   return message;
@@ -44,7 +47,7 @@ export function topicMessage(topic: TopicImage): v1.Topic {
 export function allTopics(image: MetadataImage): v1.Topic[] {
   const topics = [...image.topics.values()];
   topics.sort((one, other) => (one.name < other.name ? -1 : 1));
-  return topics.map(topicMessage);
+  return topics.map((topic) => topicMessage(image, topic));
 }
 
 /** Returns the entry for a topic that cannot be described. */

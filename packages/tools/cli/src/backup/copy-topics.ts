@@ -140,6 +140,7 @@ async function copyTopic(copy: TopicsCopy, topic: TopicDescription, ends: readon
     name,
     topicId,
     replicationFactor: Math.max(...factors),
+    lastGrowth: topic.lastGrowth,
     settings: settingsIn(entries, 'DYNAMIC_TOPIC_CONFIG'),
     ends: partitions.map(({ endOffset }) => endOffset),
     partitions,

@@ -40,6 +40,8 @@ const partition = z.object({
 const topic = clusterStateSchema.shape.topics.element.extend({
   topicId: z.string().default(''),
   replicationFactor: z.number().optional(),
+  /** Set if partitions were added to the topic. A restored topic has its keys in several partitions too. */
+  lastGrowth: z.object({ previousCount: z.number(), timeMs: z.number() }).optional(),
   partitions: z.array(partition).default([]),
 });
 

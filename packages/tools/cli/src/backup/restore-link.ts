@@ -58,9 +58,9 @@ export async function createMirror(
   topic: RestoredTopic,
   mirror: v1.MirrorSource,
 ): Promise<void> {
-  const { target: name, ends, settings: configs, replicationFactor } = topic;
+  const { target: name, ends, settings: configs, replicationFactor, lastGrowth: sourceGrowth } = topic;
   const request = v1.CreateTopicsRequest.create({
-    topics: [{ name, partitions: ends.length, replicationFactor, configs, mirror }],
+    topics: [{ name, partitions: ends.length, replicationFactor, configs, mirror, sourceGrowth }],
   });
   const { results } = await client.router.callAnyNode((node, options) =>
     node.client(v1.AdminServiceDefinition).createTopics(request, options),

@@ -8,6 +8,7 @@
 import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { Error } from "./error.js";
+import { PartitionGrowth } from "./metadata_service.js";
 
 /** The type of resource that a configuration belongs to. */
 export enum ConfigResourceType {
@@ -182,7 +183,14 @@ export interface NewTopic {
   /** Topic configuration that overrides the cluster's defaults. */
   configs: { [key: string]: string };
   /** Creates the topic as a mirror of a topic in another cluster; absent for an ordinary topic. Set by brokers. */
-  mirror?: MirrorSource | undefined;
+  mirror?:
+    | MirrorSource
+    | undefined;
+  /**
+   * The `last_growth` of a mirror's source; absent if it has none. Fails with INVALID_REQUEST without `mirror`, or
+   * unless its count is below the topic's.
+   */
+  sourceGrowth?: PartitionGrowth | undefined;
 }
 
 export interface NewTopic_ConfigsEntry {
@@ -1499,6 +1507,7 @@ function createBaseNewTopic(): NewTopic {
     assignments: [],
     configs: {},
     mirror: undefined,
+    sourceGrowth: undefined,
   };
 }
 
@@ -1521,6 +1530,9 @@ export const NewTopic = {
     });
     if (message.mirror !== undefined) {
       MirrorSource.encode(message.mirror, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.sourceGrowth !== undefined) {
+      PartitionGrowth.encode(message.sourceGrowth, writer.uint32(58).fork()).ldelim();
     }
     return writer;
   },
@@ -1577,6 +1589,13 @@ export const NewTopic = {
 
           message.mirror = MirrorSource.decode(reader, reader.uint32());
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.sourceGrowth = PartitionGrowth.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1603,6 +1622,9 @@ export const NewTopic = {
     }, {});
     message.mirror = (object.mirror !== undefined && object.mirror !== null)
       ? MirrorSource.fromPartial(object.mirror)
+      : undefined;
+    message.sourceGrowth = (object.sourceGrowth !== undefined && object.sourceGrowth !== null)
+      ? PartitionGrowth.fromPartial(object.sourceGrowth)
       : undefined;
     return message;
   },

@@ -40,7 +40,22 @@ export interface Topic {
   /** Sorted by partition number. */
   partitions: Partition[];
   /** Set if the topic cannot be described. The only other field set is then the name. */
-  error: Error | undefined;
+  error:
+    | Error
+    | undefined;
+  /**
+   * The last time that partitions were added to the topic, or to the topic that it mirrors or was restored from. Absent
+   * if no such change is recorded, and from earlier releases.
+   */
+  lastGrowth?: PartitionGrowth | undefined;
+}
+
+/** An addition of partitions to a topic, which moves keys to other partitions. */
+export interface PartitionGrowth {
+  /** The partition count before the change. */
+  previousCount: number;
+  /** The time of the change, in milliseconds since the Unix epoch. */
+  timeMs: number;
 }
 
 /** A partition. */
@@ -367,7 +382,7 @@ export const Broker = {
 };
 
 function createBaseTopic(): Topic {
-  return { name: "", topicId: "", internal: false, partitions: [], error: undefined };
+  return { name: "", topicId: "", internal: false, partitions: [], error: undefined, lastGrowth: undefined };
 }
 
 export const Topic = {
@@ -386,6 +401,9 @@ export const Topic = {
     }
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(42).fork()).ldelim();
+    }
+    if (message.lastGrowth !== undefined) {
+      PartitionGrowth.encode(message.lastGrowth, writer.uint32(50).fork()).ldelim();
     }
     return writer;
   },
@@ -432,6 +450,13 @@ export const Topic = {
 
           message.error = Error.decode(reader, reader.uint32());
           continue;
+        case 6:
+          if (tag !== 50) {
+            break;
+          }
+
+          message.lastGrowth = PartitionGrowth.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -451,6 +476,65 @@ export const Topic = {
     message.internal = object.internal ?? false;
     message.partitions = object.partitions?.map((e) => Partition.fromPartial(e)) || [];
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    message.lastGrowth = (object.lastGrowth !== undefined && object.lastGrowth !== null)
+      ? PartitionGrowth.fromPartial(object.lastGrowth)
+      : undefined;
+    return message;
+  },
+};
+
+function createBasePartitionGrowth(): PartitionGrowth {
+  return { previousCount: 0, timeMs: 0 };
+}
+
+export const PartitionGrowth = {
+  encode(message: PartitionGrowth, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.previousCount !== 0) {
+      writer.uint32(8).int32(message.previousCount);
+    }
+    if (message.timeMs !== 0) {
+      writer.uint32(16).int64(message.timeMs);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PartitionGrowth {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePartitionGrowth();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.previousCount = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.timeMs = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PartitionGrowth>): PartitionGrowth {
+    return PartitionGrowth.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PartitionGrowth>): PartitionGrowth {
+    const message = createBasePartitionGrowth();
+    message.previousCount = object.previousCount ?? 0;
+    message.timeMs = object.timeMs ?? 0;
     return message;
   },
 };
