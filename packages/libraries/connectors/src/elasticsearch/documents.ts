@@ -2,7 +2,8 @@
  * Converts a record to a `_bulk` action. Pure.
  *
  * A keyed document uses the offset of its latest record as its external version, so the server rejects older writes
- * from any sender. An equal version is accepted, so reprocessing a topic rewrites its documents.
+ * from any sender. An equal version is accepted, so reprocessing a topic rewrites its documents. Versions and
+ * ids of reused offsets include their era (eras.ts).
  */
 import { timeOfField } from '@barnabas/connect';
 import type { SinkRecord } from '@barnabas/connect';
@@ -11,6 +12,8 @@ import { splitIntoChunks } from '../shared/chunks.js';
 import { isStruct } from '../shared/struct.js';
 import { fill } from '../shared/messages.js';
 import type { Settings } from '../shared/settings.js';
+import { versionIn } from './eras.js';
+import type { Era } from './eras.js';
 
 export interface Action {
   readonly record: SinkRecord;
@@ -31,27 +34,27 @@ const UPDATE_TRIES = 5;
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Returns undefined if there is nothing to write. Throws if the record is invalid. */
-export function actionOf(record: SinkRecord, settings: Settings): Action | undefined {
-  if (isStream(settings)) return streamAction(record, settings);
+export function actionOf(record: SinkRecord, settings: Settings, era?: Era): Action | undefined {
+  if (isStream(settings)) return streamAction(record, settings, era);
   const index = indexOf(record.topic);
   const hasOwnId = settings.boolean('key.ignore') || settings.list('topic.key.ignore').includes(record.topic);
   if (record.value === undefined || record.value === null) {
     if (isSkipped(settings) || hasOwnId) return undefined;
     const id = keyId(record.key);
-    return actionWith(record, 'delete', { _index: index, _id: id, ...versionOf(record, settings) });
+    return actionWith(record, 'delete', { _index: index, _id: id, ...versionOf(record, settings, era) });
   }
   const fields = fieldsOf(record.value);
-  if (hasOwnId) return actionWith(record, 'index', { _index: index, _id: offsetId(record) }, fields);
+  if (hasOwnId) return actionWith(record, 'index', { _index: index, _id: offsetId(record, era) }, fields);
   const id = keyId(record.key);
   if (isUpsert(settings)) {
     const change = { doc: fields, doc_as_upsert: true };
     return actionWith(record, 'update', { _index: index, _id: id, retry_on_conflict: UPDATE_TRIES }, change);
   }
-  return actionWith(record, 'index', { _index: index, _id: id, ...versionOf(record, settings) }, fields);
+  return actionWith(record, 'index', { _index: index, _id: id, ...versionOf(record, settings, era) }, fields);
 }
 
 /** A data stream is append-only: each record becomes a document, and existing documents are left unchanged. */
-function streamAction(record: SinkRecord, settings: Settings): Action | undefined {
+function streamAction(record: SinkRecord, settings: Settings, era: Era | undefined): Action | undefined {
   if (record.value === undefined || record.value === null) {
     isSkipped(settings);
     return undefined;
@@ -66,7 +69,7 @@ function streamAction(record: SinkRecord, settings: Settings): Action | undefine
   const time = isNumber ? (timeOfField(fieldValue) ?? fieldValue) : fieldValue;
   const namespace = fill(settings.text('data.stream.namespace'), (part) => ({ topic: record.topic })[part]);
   const stream = [settings.text('data.stream.type'), settings.text('data.stream.dataset'), namespace].join('-');
-  const target = { _index: stream.toLowerCase(), _id: offsetId(record) };
+  const target = { _index: stream.toLowerCase(), _id: offsetId(record, era) };
   return actionWith(record, 'create', target, { ...fields, '@timestamp': time });
 }
 
@@ -93,13 +96,19 @@ export const isStream = (settings: Settings): boolean => settings.text('data.str
 
 const isUpsert = (settings: Settings): boolean => settings.text('write.method').toLowerCase() === 'upsert';
 
+/** Whether any document's id or version is derived from an offset. */
+export function usesOffsets(settings: Settings): boolean {
+  if (isStream(settings) || settings.boolean('key.ignore') || settings.list('topic.key.ignore').length > 0) return true;
+  return !isUpsert(settings) && settings.optional('external.version.header') === undefined;
+}
+
 /** Unlike topic names, index names must be lowercase and cannot start with these characters. */
 export function indexOf(topic: string): string {
   return topic.toLowerCase().replace(/^[-_+]+/, '');
 }
 
-function offsetId({ original, offset }: SinkRecord): string {
-  return `${original.topic}+${original.partition}+${offset}`;
+function offsetId({ original, offset }: SinkRecord, era: Era | undefined): string {
+  return `${original.topic}+${original.partition}+${offset}${era === undefined ? '' : `+${era.startedMs}`}`;
 }
 
 /** A structured key is serialized as JSON. */
@@ -114,10 +123,10 @@ function keyId(key: unknown): string {
   return id;
 }
 
-function versionOf(record: SinkRecord, settings: Settings): Fields {
+function versionOf(record: SinkRecord, settings: Settings, era: Era | undefined): Fields {
   if (isUpsert(settings)) return {};
   const name = settings.optional('external.version.header');
-  if (name === undefined) return { version: record.offset, version_type: 'external_gte' };
+  if (name === undefined) return { version: versionIn(era, record.offset), version_type: 'external_gte' };
   const value = record.headers.findLast((header) => header.key === name)?.value;
   const text = value instanceof Uint8Array ? Buffer.from(value).toString() : String(value);
   if (!/^\d{1,18}$/.test(text))

@@ -1,7 +1,8 @@
 /** The sink against a fake server that implements the documented `_bulk` API and fails on demand. */
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { ConnectorConfig, SinkRecord, SinkTask } from '@barnabas/connect';
+import type { ConnectorConfig, GivenPartition, SinkRecord, SinkTask } from '@barnabas/connect';
+import type { Lineage } from '@barnabas/protocol';
 import { Settings } from '../shared/settings';
 import { actionOf, indexOf, requestsOf } from './documents';
 import { keys } from './keys';
@@ -11,11 +12,11 @@ import { elasticsearchSink } from './sink';
 interface Target {
   readonly _index: string;
   readonly _id: string;
-  readonly version?: number;
+  readonly version?: bigint;
   readonly version_type?: string;
 }
 interface Document {
-  readonly version: number;
+  readonly version: bigint;
   /** Undefined for a deleted document, which the server remembers for a while. */
   readonly source: Readonly<Record<string, unknown>> | undefined;
 }
@@ -28,6 +29,10 @@ class SearchServer {
   readonly mappings = new Map<string, unknown>();
   /** The actions of each bulk request, as KIND ID. */
   readonly requests: string[][] = [];
+  /** The sink's own documents, by path. */
+  readonly logs = new Map<string, unknown>();
+  /** The methods that are forbidden for them. */
+  forbidden: readonly string[] = [];
   authorization: string | undefined;
   /** Statuses for the next requests. 0 breaks the connection. */
   readonly failures: number[] = [];
@@ -61,6 +66,11 @@ class SearchServer {
     const failure = this.failures.shift();
     if (failure !== undefined) return [failure, { error: 'told to' }];
     if (url.startsWith('/_bulk')) return this.#bulk(body);
+    if (url.includes('/_doc/')) {
+      if (this.forbidden.includes(method)) return [403, { error: 'forbidden' }];
+      if (method === 'PUT') this.logs.set(url, JSON.parse(body));
+      return this.logs.has(url) ? [200, { _source: this.logs.get(url) }] : [404, { found: false }];
+    }
     const index = url.split('/')[1] ?? '';
     if (method === 'PUT') {
       const value = JSON.parse(body) as { readonly mappings?: unknown };
@@ -74,7 +84,9 @@ class SearchServer {
     const lines = body.split('\n').slice(0, -1);
     const actions: (readonly [string, Target, Readonly<Record<string, unknown>>])[] = [];
     while (lines.length > 0) {
-      const [entry] = Object.entries(JSON.parse(lines.shift() ?? '') as Readonly<Record<string, Target>>);
+      const line = (lines.shift() ?? '').replace(/"version":(\d+)/, '"version":"$1"');
+      const parsed: unknown = JSON.parse(line, (key, value) => (key === 'version' ? BigInt(value) : value));
+      const [entry] = Object.entries(parsed as Readonly<Record<string, Target>>);
       if (entry === undefined) throw new Error('an action is expected');
       const source = entry[0] === 'delete' ? {} : (JSON.parse(lines.shift() ?? '') as Record<string, unknown>);
       actions.push([...entry, source]);
@@ -97,11 +109,11 @@ class SearchServer {
     if (_index === 'closed') return rejectionOf(403, 'cluster_block_exception');
     const entry = this.documents.get(name);
     if (kind === 'create' && entry?.source !== undefined) return rejectionOf(409, 'version_conflict_engine_exception');
-    if (version !== undefined && version < (entry?.version ?? 0)) {
+    if (version !== undefined && version < (entry?.version ?? 0n)) {
       return rejectionOf(409, 'version_conflict_engine_exception');
     }
     const changed = kind === 'update' ? { ...entry?.source, ...(source.doc as object) } : source;
-    const next = version ?? (entry?.version ?? 0) + 1;
+    const next = version ?? (entry?.version ?? 0n) + 1n;
     this.documents.set(name, { version: next, source: kind === 'delete' ? undefined : changed });
     return { status: kind === 'delete' && entry?.source === undefined ? 404 : 200 };
   }
@@ -116,20 +128,23 @@ afterEach(async () => {
 
 interface Stage {
   readonly server: SearchServer;
+  readonly url: string;
   readonly task: SinkTask;
   readonly reported: string[];
   readonly logged: string[];
 }
 
-async function stage(config: ConnectorConfig = {}): Promise<Stage> {
-  const server = new SearchServer();
-  servers.push(server);
+/** `earlier` is the stage of a task that this one replaces. */
+async function stage(config: ConnectorConfig = {}, earlier?: Stage): Promise<Stage> {
+  const server = earlier?.server ?? new SearchServer();
+  if (earlier === undefined) servers.push(server);
+  const url = earlier?.url ?? (await server.start());
   const task = elasticsearchSink.createTask();
   if (!('put' in task)) throw new Error('a sink is expected');
   tasks.push(task);
   const [reported, logged]: [string[], string[]] = [[], []];
   await task.start(
-    { 'connection.url': await server.start(), 'retry.backoff.ms': '1', ...config },
+    { 'connection.url': url, 'retry.backoff.ms': '1', ...config },
     {
       signal: new AbortController().signal,
       log: (message) => logged.push(message),
@@ -140,7 +155,7 @@ async function stage(config: ConnectorConfig = {}): Promise<Stage> {
       },
     },
   );
-  return { server, task, reported, logged };
+  return { server, url, task, reported, logged };
 }
 
 const record = (offset: number, key: unknown, value: unknown, more: Partial<SinkRecord> = {}): SinkRecord => ({
@@ -176,6 +191,75 @@ test('the Elasticsearch sink warns of records that it drops because their key ha
   for (let offset = 0; offset < 7; offset++) await task.put([record(offset, 'a', { n: 2 }, { original })]);
   expect(logged).toHaveLength(3);
   expect(logged[2]).toMatch(/Orders-2 at offset 3.*orders\/a.*4 such records.*partitions were added/);
+});
+
+describe('reused offsets', () => {
+  const logOf = (
+    topicId: string,
+    version = 0,
+    ancestors: Lineage['ancestors'] = [],
+    partition = 1,
+  ): GivenPartition => ({
+    topic: 'Orders',
+    partition,
+    topicId,
+    lineage: { topicId, version, ancestors },
+  });
+  const ORIGINAL = logOf('old');
+  const TRUNCATED = logOf('old', 4, [{ topicId: 'old', version: 3, endOffset: 5 }]);
+  const NEW_LOGS = [
+    ['a recreated topic', logOf('new')],
+    ['a failback', TRUNCATED],
+    ['a failover or restore', logOf('new', 0, [{ topicId: 'old', version: 0, endOffset: 5 }])],
+  ] as const;
+  /** Runs a new task on the same server. */
+  async function run(config: ConnectorConfig, earlier: Stage | undefined, log: GivenPartition, records: SinkRecord[]) {
+    const next = await stage(config, earlier);
+    await next.task.open?.([log]);
+    await next.task.put(records);
+    return next;
+  }
+
+  test.each(NEW_LOGS)(
+    'after %s, a new record replaces its document, and a redelivered one does not',
+    async (_, log) => {
+      const first = await run({}, undefined, ORIGINAL, [record(90, 'a', { n: 1 })]);
+      await run({}, first, log, [record(5, 'a', { n: 2 }), record(6, 'a', { n: 3 })]);
+      await run({}, first, log, [record(5, 'a', { n: 2 })]);
+      await first.task.put([record(91, 'a', { n: 'from a task that still reads the old log' })]);
+      expect(first.server.sources).toEqual({ 'orders/a': { n: 3 } });
+    },
+  );
+
+  test.each([{ 'key.ignore': 'true' }, { 'data.stream.type': 'logs', 'data.stream.dataset': 'shop' }])(
+    'with %j, each record is one document, also at an offset that a failback has reused',
+    async (config: ConnectorConfig) => {
+      const kept = record(4, 'a', { n: 1 });
+      const first = await run(config, undefined, ORIGINAL, [kept, record(5, 'a', { n: 2 })]);
+      for (let deliveries = 0; deliveries < 2; deliveries++)
+        await run(config, first, TRUNCATED, [kept, record(5, 'a', { n: 3 })]);
+      expect([...first.server.documents.values()].map(({ source }) => source?.n)).toEqual([1, 2, 3]);
+    },
+  );
+
+  test('a key is written in a partition that only the recreated topic has', async () => {
+    const from = (partition: number) => ({ original: { topic: 'Orders', partition } });
+    const first = await run({}, undefined, logOf('old', 0, [], 0), [record(90, 'a', { n: 1 }, from(0))]);
+    await run({}, first, logOf('new', 0, [], 3), [record(0, 'a', { n: 2 }, from(3))]);
+    expect(first.server.sources).toEqual({ 'orders/a': { n: 2 } });
+  });
+
+  test('without access to its index, the sink warns, and fails if it knows that offsets are reused', async () => {
+    const { server, task, logged } = await stage();
+    server.forbidden = ['GET'];
+    await task.open?.([ORIGINAL, logOf('old', 0, [], 2)]);
+    expect(logged).toEqual([expect.stringContaining('Create the index barnabas-sink-partitions')]);
+    expect(server.logs.size).toBe(0);
+    server.forbidden = [];
+    await task.open?.([ORIGINAL]);
+    server.forbidden = ['PUT'];
+    await expect(task.open?.([logOf('new')])).rejects.toThrow(/Orders-1 has a new log.*read and write it/);
+  });
 });
 
 test('the Elasticsearch sink resends only the documents that an overloaded server rejected', async () => {

@@ -2,22 +2,34 @@
  * Writes records to Elasticsearch or OpenSearch exactly once: a redelivered record has the same id and version, so it
  * changes nothing. `put` resolves once the server has all the documents.
  */
+import { formatPartition } from '@barnabas/common';
 import { VERSION } from '@barnabas/common/version';
-import type { Connector, ConnectorConfig, SinkRecord, SinkTask, SinkTaskContext } from '@barnabas/connect';
+import type {
+  Connector,
+  ConnectorConfig,
+  GivenPartition,
+  SinkRecord,
+  SinkTask,
+  SinkTaskContext,
+} from '@barnabas/connect';
 import { FinalError, withRetries } from '../shared/retry.js';
 import { Settings, sameForAll } from '../shared/settings.js';
 import { isDocumentError, itemsOf, classifyResults } from './bulk-response.js';
 import type { Rejection } from './bulk-response.js';
 import { SearchClient } from './client.js';
 import type { HttpResponse, Request } from './client.js';
-import { actionOf, isStream, requestsOf } from './documents.js';
+import { actionOf, isStream, requestsOf, usesOffsets } from './documents.js';
 import type { Action } from './documents.js';
+import { currentRecord, eraAt } from './eras.js';
+import type { Era, LogRecord } from './eras.js';
 import { keys } from './keys.js';
 import { mappingOf } from './mapping.js';
 
 /** Request only the response fields that are used. */
 const ITEM_FIELDS = ['status', 'error.type', 'error.reason', 'error.caused_by.reason'];
 const BULK = `/_bulk?filter_path=error,${ITEM_FIELDS.map((name) => `items.*.${name}`).join()}`;
+/** Has a LogRecord for each partition of each connector. */
+const LOGS_INDEX = 'barnabas-sink-partitions';
 
 class ElasticsearchSinkTask implements SinkTask {
   #settings = new Settings([], {});
@@ -25,6 +37,9 @@ class ElasticsearchSinkTask implements SinkTask {
   #client: SearchClient | undefined;
   /** Indices that already have a mapping, or that the server maps dynamically. */
   readonly #mapped = new Set<string>();
+  /** By partition name. */
+  readonly #eras = new Map<string, readonly Era[]>();
+  #hasWarnedOfAccess = false;
   #conflicts = 0;
   #nextWarning = 1;
 
@@ -35,15 +50,27 @@ class ElasticsearchSinkTask implements SinkTask {
     return Promise.resolve();
   }
 
+  async open(partitions: readonly GivenPartition[]): Promise<void> {
+    if (!usesOffsets(this.#settings)) return;
+    for (const { topicId, ...partition } of partitions) {
+      if (topicId === undefined) continue;
+      const signal = this.#deadline();
+      await this.#withRetries(signal, () => this.#loadEras({ ...partition, topicId }, signal));
+    }
+  }
+
   async put(records: readonly SinkRecord[]): Promise<void> {
     const settings = this.#settings;
-    const limit = AbortSignal.timeout(settings.number('flush.timeout.ms'));
-    const signal = AbortSignal.any([this.#running.signal, limit]);
+    const signal = this.#deadline();
     const actions: Action[] = [];
     const invalid: Rejection[] = [];
     for (const record of records) {
       try {
-        const action = actionOf(record, settings);
+        const action = actionOf(
+          record,
+          settings,
+          eraAt(this.#eras.get(formatPartition(record.original)), record.offset),
+        );
         if (action !== undefined) actions.push(action);
       } catch (error) {
         invalid.push({ record, error: error as Error });
@@ -66,6 +93,44 @@ class ElasticsearchSinkTask implements SinkTask {
   get #running(): SinkTaskContext {
     if (this.#context === undefined) throw new Error('The task has not been started');
     return this.#context;
+  }
+
+  #deadline(): AbortSignal {
+    return AbortSignal.any([this.#running.signal, AbortSignal.timeout(this.#settings.number('flush.timeout.ms'))]);
+  }
+
+  /** A new era is stored before any of its records, so that they get the same versions and ids when redelivered. */
+  async #loadEras(given: GivenPartition & { readonly topicId: string }, signal: AbortSignal): Promise<void> {
+    const { topic, partition } = given;
+    const pathOf = (number: number): string =>
+      `/${LOGS_INDEX}/_doc/${encodeURIComponent(`${this.#settings.config['name'] ?? ''}+${topic}+${number}`)}`;
+    const get = (number: number): Promise<HttpResponse> =>
+      this.#request({ method: 'GET', path: pathOf(number) }, signal);
+    const own = await get(partition);
+    if (own.status !== 404 && isDenied(own)) return this.#reportNoAccess(formatPartition(given), [], own);
+    const stored = logRecordIn(own);
+    const first = stored === undefined && partition > 0 ? logRecordIn(await get(0)) : undefined;
+    const current = currentRecord(given, { stored, first }, Date.now());
+    if (current !== stored) {
+      const put = { method: 'PUT', path: pathOf(partition), body: JSON.stringify(current) } as const;
+      const response = await this.#request(put, signal);
+      if (isDenied(response)) this.#reportNoAccess(formatPartition(given), current.eras, response);
+      else assertSuccess(response);
+    }
+    this.#eras.set(formatPartition(given), current.eras);
+  }
+
+  /** A user who may write only to the target indices can still run the sink, until offsets are known to be reused. */
+  #reportNoAccess(partition: string, eras: readonly Era[], response: HttpResponse): void {
+    const remedy = `Create the index ${LOGS_INDEX}, and let this connector's user read and write it. ${errorOf(response).message}`;
+    if (eras.length > 0)
+      throw new FinalError(`Cannot record that ${partition} has a new log, which may reuse offsets. ${remedy}`);
+    if (this.#hasWarnedOfAccess) return;
+    this.#hasWarnedOfAccess = true;
+    this.#running.log(
+      `Cannot record which log ${partition} has, so new records will be dropped if its topic is recreated or loses records in a failover or restore. ${remedy}`,
+      'warn',
+    );
   }
 
   /** Returns the documents that the server rejected. */
@@ -102,8 +167,8 @@ class ElasticsearchSinkTask implements SinkTask {
   }
 
   /**
-   * A redelivered record cannot be told from a new one whose offset is reused or belongs to another partition. The
-   * first conflict is reported, and then each doubling of their number.
+   * A redelivered record cannot be told from a new one whose key has moved to another partition. The first
+   * conflict is reported, and then each doubling of their number.
    */
   #reportConflicts(conflicts: readonly Action[]): void {
     const hasOwnVersions = this.#settings.optional('external.version.header') !== undefined;
@@ -115,8 +180,8 @@ class ElasticsearchSinkTask implements SinkTask {
     const { original, offset } = last.record;
     this.#running.log(
       `Did not write ${original.topic}-${original.partition} at offset ${offset}, because document ${last.index}/${last.id} has that offset or a higher one (${this.#conflicts} such records so far). ` +
-        'That is harmless while records are redelivered after a restart. If partitions were added, the topic was recreated, or a failover or restore lost records, new records are being dropped: ' +
-        'write to a new index, and set external.version.header if keys have moved to other partitions.',
+        'That is harmless while records are redelivered after a restart. If partitions were added, or offsets were reused without being recorded in ' +
+        `${LOGS_INDEX}, new records are being dropped: write to a new index, and set external.version.header if keys have moved to other partitions.`,
       'warn',
     );
   }
@@ -193,6 +258,15 @@ class ElasticsearchSinkTask implements SinkTask {
 function isEmpty(body: string): boolean {
   const indices = Object.values(JSON.parse(body) as Readonly<Record<string, { readonly mappings?: object }>>);
   return indices.every(({ mappings }) => Object.keys(mappings ?? {}).length === 0);
+}
+
+/** The server or a proxy does not let this user access or create the index. */
+const isDenied = ({ status }: HttpResponse): boolean => [400, 403, 404, 405].includes(status);
+
+function logRecordIn(response: HttpResponse): LogRecord | undefined {
+  if (response.status === 404) return undefined;
+  assertSuccess(response);
+  return (JSON.parse(response.body) as { readonly _source?: LogRecord })._source;
 }
 
 function assertSuccess(response: HttpResponse): void {
