@@ -68,8 +68,8 @@ auth:
   enabled: false
   mechanisms: PLAIN,SCRAM-SHA-512
   # A Secret whose key "users" lists the initial users: "admin:secret,alice:hush". Add more with `barnabas users`. The
-  # chart's own jobs use the first user. Pods read the Secret at startup, so after a change run helm upgrade, which restarts
-  # them in order. With tools that render the chart offline, such as Argo CD, run kubectl rollout restart instead.
+  # chart's own jobs use the first user. Nodes reload the Secret. After you change the first user, run helm upgrade, which
+  # restarts Connect, the operator and the gateways that call Connect; with Argo CD, run kubectl rollout restart instead.
   # If a password ends with a comma or has a colon after one, use JSON: {"admin": "a,b:c"}.
   secretName: ""
   superUsers: User:admin

@@ -29,12 +29,14 @@ because the controllers are away would not help.
 {{- $clientsCa := ternary "" (include "barnabas.clientsCa" $root) (has .role (list "controller" "all-in-one")) }}
 {{- $hasUsers := and $root.Values.auth.enabled (ne .role "controller") (ne .role "all-in-one") }}
 {{- $verifiesPods := and $hasUsers (dig "serviceAccounts" "enabled" false $root.Values.auth) }}
-{{- /* Only commands read this file, so a new password does not restart the controllers. */}}
-{{- $mountsUsers := and $root.Values.auth.enabled (eq .role "controller") }}
+{{- /* Nodes reload this file. On controllers, only commands read it. */}}
+{{- $mountsUsers := and $root.Values.auth.enabled (ne .role "all-in-one") }}
+{{- /* The console reads its credentials for Connect at startup. */}}
+{{- $callsConnect := and $hasUsers $root.Values.connect.enabled (eq .role "gateway") }}
 {{- /* The root file system is read-only. A directory that the values already mount at /tmp takes precedence. */}}
 {{- $addsTmp := true }}
 {{- range $values.volumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}{{ $addsTmp = false }}{{ end }}{{ end }}
-{{- $secrets := concat (ternary (list $root.Values.auth.secretName) list $hasUsers) (ternary (list $root.Values.encryption.secretName) list (not (empty $encrypts))) }}
+{{- $secrets := concat (ternary (list $root.Values.auth.secretName) list $callsConnect) (ternary (list $root.Values.encryption.secretName) list (not (empty $encrypts))) }}
 metadata:
   labels:
     {{- $selector | nindent 4 }}
@@ -113,11 +115,8 @@ spec:
         - name: BARNABAS_HTTP_HOST
           value: "::"
         {{- if $hasUsers }}
-        - name: BARNABAS_BARNABAS_SASL_PLAIN_USERS
-          valueFrom:
-            secretKeyRef:
-              name: {{ required "auth.enabled requires auth.secretName" $root.Values.auth.secretName }}
-              key: users
+        - name: BARNABAS_BARNABAS_SASL_PLAIN_USERS_LOCATION
+          value: /etc/barnabas-users/users
         {{- end }}
         {{- if $encrypts }}
         - name: BARNABAS_ENCRYPTION_KEYS_LOCATION
@@ -244,7 +243,7 @@ spec:
     {{- if $mountsUsers }}
     - name: barnabas-users
       secret:
-        secretName: {{ $root.Values.auth.secretName }}
+        secretName: {{ required "auth.enabled requires auth.secretName" $root.Values.auth.secretName }}
         defaultMode: 0440
     {{- end }}
     {{- with $clientsCa }}

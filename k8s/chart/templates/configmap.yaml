@@ -27,8 +27,9 @@ data:
     {{- if $.Values.connect.enabled }}
     CONNECT={{ include "barnabas.connect" $ }}
     {{- end }}
-    {{- if and (eq $role "controller") $.Values.auth.enabled }}
-    USERS=$(cat /etc/barnabas-users/users)
+    {{- if $.Values.auth.enabled }}
+    {{- /* A pod of an earlier chart receives this script before it is replaced, and has only the variable. */}}
+    USERS=${BARNABAS_BARNABAS_SASL_PLAIN_USERS:-$(cat /etc/barnabas-users/users)}
     {{- else }}
     USERS=${BARNABAS_BARNABAS_SASL_PLAIN_USERS:-}
     {{- end }}

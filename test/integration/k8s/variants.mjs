@@ -34,7 +34,14 @@ export const variants = {
         'monitoring.podMonitor.enabled=true',
       ],
     ],
-    holds({ text }) {
+    holds({ text, pods }) {
+      for (const { metadata, spec } of pods.filter((pod) => pod.spec.restartPolicy !== 'Never')) {
+        const [{ env, volumeMounts }] = spec.containers;
+        const file = env.find(({ name }) => name.endsWith('_PLAIN_USERS_LOCATION'))?.value;
+        const isController = Object.values(metadata.labels).includes('controller');
+        assert.equal(file, isController ? undefined : '/etc/barnabas-users/users', 'nodes reload their users');
+        assert(volumeMounts.some(({ mountPath, subPath }) => mountPath === '/etc/barnabas-users' && !subPath));
+      }
       assert.match(text, /http\.metrics\.require\.credentials: true/);
       assert.match(text, /console\.oidc\.issuer\.url: https:\/\/id\.example\.com/);
       assert.match(text, /BARNABAS_CONSOLE_OIDC_SESSION_SECRET/);

@@ -114,6 +114,12 @@ export const listenerConfig = defineConfig({
       'Users that may authenticate with PLAIN, as a shorter alternative to sasl.jaas.config: ' +
       '`alice:secret,bob:hush`. If a password ends with a comma or has a colon after one, use JSON: `{"alice": "a,b:c"}`.',
   }),
+  'barnabas.sasl.plain.users.location': key(string({ minLength: 1 }), {
+    default: null,
+    doc:
+      'File with the users that may authenticate with PLAIN, in the format of barnabas.sasl.plain.users. It replaces ' +
+      'that key, unless a listener overrides only that key. Changes to the file take effect without a restart.',
+  }),
   'sasl.oauthbearer.jwks.endpoint.url': key(string({ minLength: 1 }), {
     default: null,
     doc: 'Location of the JWKS used to verify token signatures: an https or file URL, or a path.',
@@ -431,7 +437,11 @@ export function listenerConfigOf(given: Assignments, own: readonly ConfigLayer[]
       ...(where === undefined ? {} : { where: () => where }),
     }),
   );
-  return listenerConfig.parseLayers([...layers, ...own]);
+  const config = listenerConfig.parseLayers([...layers, ...own]);
+  const overrides = (name: string): boolean => own.some(({ values }) => name in values);
+  // A listener that names its own users must not accept those of the shared file.
+  const hasOwnUsers = overrides('barnabas.sasl.plain.users') && !overrides('barnabas.sasl.plain.users.location');
+  return hasOwnUsers ? { ...config, 'barnabas.sasl.plain.users.location': null } : config;
 }
 
 const OVERRIDE_VARIABLE = 'BARNABAS_LISTENER_NAME_';

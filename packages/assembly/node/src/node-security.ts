@@ -10,8 +10,8 @@ import { hostname } from 'node:os';
 import type { Logger, Metrics } from '@barnabas/common';
 import type { CallerAccess, PortAccess } from '@barnabas/api';
 import { BarnabasError, v1 } from '@barnabas/protocol';
-import { ConfigError, isLoopback, parseUserList } from '@barnabas/common/config';
-import type { Assignments, Listener, NamedAddress, SecurityProtocol, UserList } from '@barnabas/common/config';
+import { ConfigError, isLoopback } from '@barnabas/common/config';
+import type { Assignments, Listener, NamedAddress, SecurityProtocol } from '@barnabas/common/config';
 import { systemClock, systemTimers } from '@barnabas/common/node';
 import type { HttpTls } from '@barnabas/common/node';
 import {
@@ -30,7 +30,6 @@ import {
   SCRAM_MECHANISMS,
   ScramService,
   service as serviceOf,
-  usersOf,
 } from '@barnabas/rpc';
 import { gssapiLogin, KerberosAcceptor, KerberosNames, KerberosService, Keytab } from '@barnabas/auth';
 import type {
@@ -55,6 +54,8 @@ import { RejectionLog } from './rejection-log.js';
 import { listenerConfigOf } from './listener-config.js';
 import type { ListenerConfig, NodeWideConfig, SplitLayers } from './listener-config.js';
 import { acceptsAnyAudience, bearerMechanism, carriesGroups, certificateMapping } from './listener-identities.js';
+import { PlainUsers } from './plain-users.js';
+import type { ConfiguredUsers } from './plain-users.js';
 import type { RoleName } from './role-set.js';
 import { BrokerArbiters } from './scram-arbiters.js';
 import { FollowedUsers } from './users.js';
@@ -114,6 +115,7 @@ export class NodeSecurity {
   readonly auditTopic = new AuditTopic(this.users.image);
   readonly audit: AuditLog;
   readonly #stores = new Map<string, CertificateStore>();
+  readonly #plainUsers: PlainUsers;
   readonly #access: AccessControl;
   readonly #quotas: QuotaControl;
   readonly #connections: ConnectionQuotas;
@@ -123,6 +125,7 @@ export class NodeSecurity {
 
   constructor(private readonly options: NodeSecurityOptions) {
     const { config, logger } = options;
+    this.#plainUsers = new PlainUsers(systemTimers, logger);
     this.audit = new AuditLog({
       isEnabled: config['audit.log.enable'] ?? config['authorizer.class.name'] !== null,
       isExpected: config['audit.log.enable'] === false && config['audit.log.disabled.alert'],
@@ -469,6 +472,7 @@ export class NodeSecurity {
 
   close(): void {
     for (const store of this.#stores.values()) store.close();
+    this.#plainUsers.close();
   }
 
   #authenticationOf(
@@ -486,14 +490,15 @@ export class NodeSecurity {
         listener: name,
       });
     }
-    return authenticationOf({ name, own, users, isForConnections, onChecked, arbiters: this.arbiters });
+    const { arbiters } = this;
+    return authenticationOf({ name, own, users, plainUsers: this.#plainUsers, isForConnections, onChecked, arbiters });
   }
 
   #mayCarryGroups(user: string): boolean {
     const { given, overrides } = this.options;
     const configs = ['', ...overrides.keys()].map((name) => this.#configOf(name));
     const hasSource = given.has('console.oidc.issuer.url') || configs.some(carriesGroups);
-    return hasSource && !configs.some((own) => configuredUsers(own).has(user));
+    return hasSource && !configs.some((own) => this.#plainUsers.of(own).get(user) !== undefined);
   }
 
   #protocolOf(name: string): SecurityProtocol {
@@ -566,6 +571,7 @@ interface AuthenticationOptions {
   readonly own: ListenerConfig;
   /** The users in the metadata log. Absent on controllers, which only other nodes call. */
   readonly users: ScramDirectory | undefined;
+  readonly plainUsers: PlainUsers;
   readonly isForConnections: boolean;
   readonly arbiters: ScramArbiters;
   /** Reports the result of authenticating a call. */
@@ -576,6 +582,7 @@ function authenticationOf({
   name,
   own,
   users,
+  plainUsers,
   isForConnections,
   onChecked,
   arbiters,
@@ -593,11 +600,11 @@ function authenticationOf({
   const mechanisms: Mechanism[] = scram.length > 0 ? [service] : [];
   const logins = scram.map((mechanism) => service.login(mechanism));
   if (login !== undefined) logins.push(login);
-  let configured: ReadonlyMap<string, string> = new Map();
+  let configured: ConfiguredUsers | undefined;
   if (kerberos !== undefined) mechanisms.push(kerberos);
   if (enabled.includes('PLAIN')) {
-    configured = configuredUsers(own);
-    if (configured.size === 0 && users === undefined) {
+    configured = plainUsers.of(own);
+    if (configured.isEmpty && users === undefined) {
       throw listenerError(name, 'PLAIN', 'it has no users. Set sasl.jaas.config or barnabas.sasl.plain.users.');
     }
     mechanisms.push(new PlainMechanism(configured, users));
@@ -622,7 +629,7 @@ function authenticationOf({
     const credentials = users?.credentialsOf(user) ?? [];
     if (credentials.length > 0) return credentials.some(({ mechanism }) => mechanism === 'SCRAM-SHA-256');
     const spread = createHmac('sha256', users?.decoyKey?.() ?? '').update(`mechanism ${user}`);
-    return !configured.has(user) && spread.digest().readUInt8(0) % 2 === 0;
+    return configured?.get(user) === undefined && spread.digest().readUInt8(0) % 2 === 0;
   };
   return { authenticator, service, logins, usesScram };
 }
@@ -636,6 +643,7 @@ function withBasic(own: ListenerConfig): ListenerConfig {
     'sasl.enabled.mechanisms': [...enabled, 'PLAIN'],
     'sasl.jaas.config': null,
     'barnabas.sasl.plain.users': null,
+    'barnabas.sasl.plain.users.location': null,
   };
 }
 
@@ -662,18 +670,6 @@ function kerberosOf(name: string, own: ListenerConfig, isForConnections: boolean
   return isForConnections
     ? { login }
     : { login, kerberos: new KerberosService({ service, keytab: file, names, acceptor }) };
-}
-
-function configuredUsers(own: ListenerConfig): ReadonlyMap<string, string> {
-  return new Map([...usersOf(parseJaas(own['sasl.jaas.config'] ?? '')), ...shortUsers(own)]);
-}
-
-function shortUsers(own: ListenerConfig): UserList {
-  const key = 'barnabas.sasl.plain.users';
-  const users = parseUserList(own[key] ?? '');
-  if (users !== undefined) return users;
-  const allowed = 'USER:PASSWORD pairs, or a JSON object with string values';
-  throw new ConfigError({ key, allowed, text: `${key} is malformed. Use ${allowed}.` });
 }
 
 function listenerError(name: string, protocol: string, why: string): ConfigError {

@@ -31,25 +31,23 @@ export function authenticatedBy(users: ScramUsers, user: string): Pick<Identity,
 
 export class PlainMechanism {
   readonly scheme = 'basic';
-  readonly #digests: ReadonlyMap<string, Buffer>;
 
+  /** The passwords may change, which ends the validity of the identities that used the old ones. */
   constructor(
-    passwords: ReadonlyMap<string, string>,
+    private readonly passwords: Pick<ReadonlyMap<string, string>, 'get'>,
     private readonly users?: ScramUsers,
-  ) {
-    this.#digests = new Map([...passwords].map(([user, password]) => [user, digest(password)]));
-  }
+  ) {}
 
   async authenticate(value: string): Promise<Identity> {
     const pair = Buffer.from(value, 'base64').toString('utf8');
     const colon = pair.indexOf(':');
     if (colon < 1) throw notAuthenticated();
     const [user, password] = [pair.slice(0, colon), pair.slice(colon + 1)];
-    const own = this.#digests.get(user);
-    const isPasswordValid = timingSafeEqual(digest(password), own ?? NO_DIGEST) && own !== undefined;
+    const own = this.passwords.get(user);
+    const isPasswordValid = timingSafeEqual(digest(password), digest(own ?? NO_PASSWORD)) && own !== undefined;
     // Always run this check, whatever the first result and even for an unknown user, to keep the timing constant.
     const stored = this.users === undefined ? undefined : await this.#storedCredential(user, password);
-    if (isPasswordValid) return { principal: `User:${user}`, isValid: () => true };
+    if (isPasswordValid) return { principal: `User:${user}`, isValid: () => this.passwords.get(user) === own };
     const { users } = this;
     if (stored === undefined || users === undefined) throw notAuthenticated();
     return {
@@ -66,7 +64,7 @@ export class PlainMechanism {
 }
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
-const NO_DIGEST = randomBytes(32);
+const NO_PASSWORD = randomBytes(16).toString('hex');
 const UNKNOWN_USER: ScramCredential = {
   mechanism: 'SCRAM-SHA-256',
   salt: randomBytes(16),

@@ -46,6 +46,13 @@ export async function passwords(context: Context): Promise<void> {
   await release.cli('users set admin', `${password}\n`);
   await storePassword(namespace, `${password}\n`);
   await release.upgrade();
+  // Brokers are not restarted. A change to a pod makes the kubelet refresh its volumes now.
+  await namespace.kubectl('annotate', 'pods', '--all', '--overwrite', `barnabas.internal/refresh=${randomUUID()}`);
+  for (const pod of [...(await release.pods('broker')), ...(await release.pods('gateway'))]) {
+    const read = () => namespace.kubectl('exec', pod, '--', 'cat', '/etc/barnabas-users/users');
+    await waitFor(`the new password in ${pod}`, async () => (await read()).includes(password), POLLING);
+  }
+  await sleep(RELOAD_MS);
   await release.cli('users remove admin');
   for (const address of [
     `${release.host('gateway')}:7600`,
