@@ -1,6 +1,7 @@
 /**
  * `npm run suite -- previous-release`: runs the last release's own tests against the current code, and compares the
- * tables and exit statuses of the two command lines. Needs the repository's history, and Python and Go for their parts.
+ * libraries' types, and the tables and exit statuses of the two command lines.
+ * Needs the repository's history, and Python and Go for their parts.
  *
  * The tests are extracted from git into .cache/previous-release. Those that use internal names are left out, and listed.
  * A failure fails the suite unless corrections.json lists it, with a quotation from docs/upgrading.md (corrections.ts).
@@ -23,6 +24,7 @@ import type { Part, PartInput } from './part.js';
 import { pythonTests } from './python-tests.js';
 import { currentTree, extractTree } from './source-tree.js';
 import { Stage } from './stage.js';
+import { compareTypes } from './type-comparison.js';
 
 const CORRECTIONS = 'test/compatibility/previous-release/corrections.json';
 const DETAIL_LINES = 30;
@@ -36,6 +38,7 @@ const checkBaseline: Part = async ({ stage }) => {
 const PARTS = {
   baseline: { run: checkBaseline, tools: [], help: "proto/baseline.binpb is the last release's API" },
   commands: { run: compareCommands, tools: [], help: 'the table columns and exit statuses of every command' },
+  types: { run: compareTypes, tools: [], help: 'the declared types of the TypeScript libraries' },
   typescript: { run: jestTestsOf('@barnabas/client'), tools: [], help: 'the tests of the TypeScript client' },
   cli: { run: jestTestsOf('@barnabas/cli'), tools: [], help: 'the tests of the command line' },
   python: { run: pythonTests, tools: ['python'], help: 'the tests of the Python library' },
