@@ -146,7 +146,9 @@ export class BarnabasClient {
   async table(name: string, options: TableOptions = {}): Promise<Table> {
     this.#checkOpen();
     const retention =
-      options.allowsExpiry === true ? undefined : new TableRetention(this.admin(), name, this.router.environment);
+      options.allowsExpiry === true
+        ? undefined
+        : new TableRetention(this.admin(), name, this.router.environment, options.allowsExpiry === undefined);
     const table: Table = new Table(this.router, name, options, () => this.#tables.delete(table), retention);
     this.#tables.add(table);
     try {

@@ -49,6 +49,12 @@ test('the owner of a windowed changelog accepts a longer retention', async () =>
   expect(warnings).toEqual([]);
 });
 
+test('an owner that chose deletion without a limit accepts any limit', async () => {
+  const configs = { 'cleanup.policy': 'compact,delete' };
+  expect(await watched({ configs }, { ...configs, 'retention.ms': '9' })).toMatchObject({ 'retention.ms': '9' });
+  expect(warnings).toEqual([]);
+});
+
 test('an owner that may not alter its topic reports the setting once', async () => {
   harness.cluster.intercept(
     onMethod('IncrementalAlterConfigs', { kind: 'error', error: 'TOPIC_AUTHORIZATION_FAILED' }),

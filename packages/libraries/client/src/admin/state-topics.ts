@@ -9,6 +9,8 @@ import type { Admin } from './admin.js';
 
 type ConfigAdmin = Pick<Admin, 'describeConfigs' | 'incrementalAlterConfigs'>;
 type Configs = Readonly<Record<string, string | undefined>>;
+/** A topic's effective settings, and the keys that it sets itself. */
+type Settings = { readonly values: Configs; readonly ownKeys: readonly string[] };
 type Warn = (message: string, action: string) => void;
 
 /** What the owner of a topic needs. */
@@ -19,6 +21,8 @@ export interface StateTopicNeeds {
   readonly allowsExpiryIfCompacted?: boolean;
   /** Reports a retention limit instead of removing it. */
   readonly onlyWarns?: boolean;
+  /** Leaves a topic alone that sets one of the limits itself, instead of inheriting it from the cluster. */
+  readonly keepsOwnLimits?: boolean;
 }
 
 export interface StateTopicOptions extends StateTopicNeeds {
@@ -38,6 +42,7 @@ interface Defect {
   readonly repairs: readonly { readonly key: string; readonly value: string }[];
 }
 
+const NO_SETTINGS: Settings = { values: {}, ownKeys: [] };
 const POLICY = 'cleanup.policy';
 const LIMITS = ['retention.ms', 'retention.bytes'];
 /** Much shorter than the default of log.retention.check.interval.ms, so that a repair usually precedes any deletion. */
@@ -54,7 +59,7 @@ export async function preventExpiry(admin: ConfigAdmin, topic: string, options: 
     const action = `check that its cleanup.policy is ${options.configs?.[POLICY] ?? 'compact'}, or grant DescribeConfigs on it`;
     return options.warn(`Cannot check whether topic ${topic} keeps its records: ${described.message}`, action);
   }
-  const defect = defectOf({ ...options, name: topic }, described[0] ?? {});
+  const defect = defectOf({ ...options, name: topic }, described[0] ?? NO_SETTINGS);
   if (defect !== undefined) await repair(admin, { ...options, name: topic }, defect, options.warn);
 }
 
@@ -68,7 +73,7 @@ export function watchStateTopics(admin: ConfigAdmin, timers: Timers, topics: rea
   let timer: Timer | undefined;
   const report: Warn = (message, action) => watched.size > 0 && warn(message, action);
 
-  const handle = async (topic: StateTopic, actual: Configs): Promise<void> => {
+  const handle = async (topic: StateTopic, actual: Settings): Promise<void> => {
     const defect = defectOf(topic, actual);
     if (defect === undefined) return void reported.delete(topic.name);
     const state = JSON.stringify(actual);
@@ -87,7 +92,7 @@ export function watchStateTopics(admin: ConfigAdmin, timers: Timers, topics: rea
     const names = some.map(({ name }) => name);
     const described = await describe(admin, names).catch(toBarnabasError);
     if (!(described instanceof BarnabasError)) {
-      for (const [index, topic] of some.entries()) await handle(topic, described[index] ?? {});
+      for (const [index, topic] of some.entries()) await handle(topic, described[index] ?? NO_SETTINGS);
     } else if (some.length > 1 && isAboutTopic(described)) {
       for (const topic of some) await check([topic]);
     } else if (described.errorName === 'TOPIC_AUTHORIZATION_FAILED') {
@@ -109,20 +114,27 @@ export function watchStateTopics(admin: ConfigAdmin, timers: Timers, topics: rea
 const isAboutTopic = ({ errorName }: BarnabasError): boolean =>
   errorName === 'TOPIC_AUTHORIZATION_FAILED' || errorName === 'UNKNOWN_TOPIC_OR_PARTITION';
 
-async function describe(admin: ConfigAdmin, topics: readonly string[]): Promise<readonly Configs[]> {
+async function describe(admin: ConfigAdmin, topics: readonly string[]): Promise<readonly Settings[]> {
   const resources = topics.map((name) => ({ type: 'topic', name }) as const);
   const described = await admin.describeConfigs(resources, { keys: [POLICY, ...LIMITS] });
-  return described.map(({ entries }) => Object.fromEntries(entries.map(({ key, value }) => [key, value])));
+  return described.map(({ entries }) => ({
+    values: Object.fromEntries(entries.map(({ key, value }) => [key, value])),
+    ownKeys: entries.filter(({ source }) => source === 'DYNAMIC_TOPIC_CONFIG').map(({ key }) => key),
+  }));
 }
 
-function defectOf({ name, configs = {}, allowsExpiryIfCompacted }: StateTopic, actual: Configs): Defect | undefined {
+function defectOf(topic: StateTopic, { values: actual, ownKeys }: Settings): Defect | undefined {
+  const { name, configs = {}, allowsExpiryIfCompacted, keepsOwnLimits } = topic;
   const [policy, needed] = [actual[POLICY] ?? '', configs[POLICY] ?? 'compact'];
+  // An owner that chooses deletion without a limit accepts the cluster's.
+  if (needed !== 'compact' && configs['retention.ms'] === undefined) return undefined;
   const problem = `Topic ${name} stores state, but its cleanup.policy is ${policy}`;
   const neededLimit = (key: string): number => (needed === 'compact' ? -1 : Number(configs[key] ?? -1));
   const tooLow = LIMITS.filter((key) => {
     const limit = Number(actual[key]);
     return limit >= 0 && (neededLimit(key) < 0 || limit < neededLimit(key));
   });
+  if (keepsOwnLimits === true && tooLow.some((key) => ownKeys.includes(key))) return undefined;
   const repairs = tooLow.map((key) => ({ key, value: String(neededLimit(key)) }));
   if (needed === 'compact') {
     if (!policy.includes('delete') || (allowsExpiryIfCompacted === true && policy.includes('compact')))

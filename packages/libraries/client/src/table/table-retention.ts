@@ -1,6 +1,8 @@
 /**
  * Keeps retention from deleting a table's rows unnoticed. A table that only reads warns, because the topic may belong
- * to others. One that has written also removes the retention limits of a topic that is not compacted.
+ * to others. One that has written also removes the retention limits that an uncompacted topic inherits from the cluster.
+ * Limits that are set on the topic are deliberate, as for a cache or a legal deadline, and stay unless `keepsOwnLimits`
+ * is false.
  */
 import type { Timer } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';
@@ -25,6 +27,7 @@ export class TableRetention {
     admin: ConfigAdmin,
     private readonly topic: string,
     private readonly environment: Pick<Environment, 'timers' | 'logger'>,
+    private readonly keepsOwnLimits: boolean,
   ) {
     this.#admin = {
       describeConfigs: (resources, options) =>
@@ -45,7 +48,7 @@ export class TableRetention {
   async onWritten(): Promise<void> {
     if (this.#hasWritten) return;
     this.#hasWritten = true;
-    await this.#watch({ allowsExpiryIfCompacted: true });
+    await this.#watch({ allowsExpiryIfCompacted: true, keepsOwnLimits: this.keepsOwnLimits });
   }
 
   stop(): void {

@@ -169,7 +169,7 @@ test('only a table that writes, and does not allow expiry, removes the retention
   await limit();
   await harness.run((await harness.run(harness.client.table('stock', { allowsExpiry: true }))).set('a', '1'));
   expect(warn).not.toHaveBeenCalled();
-  const table = await open();
+  const table = await harness.run(harness.client.table('stock', { allowsExpiry: false }));
   expect(warn.mock.calls[0]?.[0]).toContain('retention deletes');
   expect(await retention()).toBe('1000');
   await harness.run(table.set('a', '2'));
@@ -186,7 +186,7 @@ describe('on a topic with a retention limit', () => {
   beforeEach(async () => {
     const configs = { 'cleanup.policy': 'delete', 'retention.ms': '1000' };
     await harness.run(harness.client.admin().createTopics([{ name: 'expiring', partitions: 1, configs }]));
-    table = await harness.run(harness.client.table('expiring'));
+    table = await harness.run(harness.client.table('expiring', { allowsExpiry: false }));
   });
 
   test('a rejected write leaves the limit', async () => {

@@ -28,7 +28,7 @@ export interface TableOptions {
   readonly timeoutMs?: number;
   /**
    * Accepts that the topic's retention deletes rows. By default, the table warns of that, and its first write removes
-   * the retention limits of a topic that is not compacted.
+   * the limits that an uncompacted topic inherits from the cluster. With `false`, it also removes those set on the topic.
    */
   readonly allowsExpiry?: boolean;
 }

@@ -63,7 +63,7 @@ export class ManagedObjects {
   /** Checks that the topic exists first, because opening a table waits for its topic. */
   async #open(): Promise<Table | undefined> {
     const topic = await topicState(this.client, MANAGED_OBJECTS_TOPIC);
-    return topic === undefined ? undefined : this.client.table(MANAGED_OBJECTS_TOPIC);
+    return topic === undefined ? undefined : this.client.table(MANAGED_OBJECTS_TOPIC, { allowsExpiry: false });
   }
 
   async #findOrCreate(): Promise<Table> {
@@ -71,6 +71,6 @@ export class ManagedObjects {
     if (result !== undefined) return result;
     const configs = { 'cleanup.policy': 'compact' };
     await this.client.admin().createTopics([{ name: MANAGED_OBJECTS_TOPIC, partitions: 1, configs }]);
-    return this.client.table(MANAGED_OBJECTS_TOPIC);
+    return this.client.table(MANAGED_OBJECTS_TOPIC, { allowsExpiry: false });
   }
 }
