@@ -4,8 +4,8 @@ import os from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { silentLogger } from '@barnabas/common';
-import { JoinWindows, Streams, StreamsBuilder, TimeWindows } from '@barnabas/streams';
-import type { KStream, StreamsOptions } from '@barnabas/streams';
+import { JoinWindows, Serdes, Stores, Streams, StreamsBuilder, TimeWindows } from '@barnabas/streams';
+import type { KStream, ProcessorContext, StreamsOptions } from '@barnabas/streams';
 import { startTestNode } from '../support/test-node';
 import type { RunningNode } from '../support/test-node';
 import { until } from '../support/until';
@@ -262,6 +262,32 @@ describe('added partitions', () => {
     await first.close();
     await grow();
     await expect(start('a', build)).rejects.toThrow('web has changed from 2 to 3');
+  });
+
+  test('a processor with a cache continues, also after a restart', async () => {
+    const build: Build = (builder) =>
+      builder
+        .addStateStore(Stores.keyValueStore('cache', Serdes.string, Serdes.string, { logging: false }))
+        .stream('web')
+        .process<string, string>(
+          () => {
+            let context: ProcessorContext<string, string> | undefined;
+            return { init: (given) => void (context = given), process: (record) => context?.forward(record) };
+          },
+          { stores: ['cache'] },
+        )
+        .mapValues((value, key) => `${key}=${value}`)
+        .to('out');
+    const first = await start('a', build);
+    await sendKeys('1');
+    await expectOutput(...results(1));
+    await grow();
+    await sendKeys('2');
+    await expectOutput(...results(2));
+    await first.close();
+    await start('a', build);
+    await sendKeys('3');
+    await expectOutput(...results(3));
   });
 
   test('a windowed aggregate behind a repartition topic stays exact', async () => {

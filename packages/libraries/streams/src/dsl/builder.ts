@@ -216,6 +216,8 @@ function optionsOf(consumed: AnySettings, stored: AnyMaterialized = {}): SourceO
   return { key, value, timestampExtractor, offsetReset };
 }
 
+const custom = (store: StoreSpec): StoreSpec => ({ ...store, isCustom: true });
+
 /** Factories for the state stores of custom processors. */
 export const Stores = {
   /** A store of the latest value for each key. */
@@ -224,14 +226,14 @@ export const Stores = {
     key: Serde<K>,
     value: Serde<V>,
     options: { readonly logging?: Logging } = {},
-  ): StoreSpec => new Build().keyValueStore(name, options as AnyMaterialized, { key, value } as never),
+  ): StoreSpec => custom(new Build().keyValueStore(name, options as AnyMaterialized, { key, value } as never)),
   /** A store that can look up a key's value as of any time within its history retention. */
   versionedKeyValueStore: <K, V>(
     name: string,
     key: Serde<K>,
     value: Serde<V>,
     options: { readonly historyRetentionMs: number; readonly logging?: Logging },
-  ): StoreSpec => new Build().keyValueStore(name, options as AnyMaterialized, { key, value } as never),
+  ): StoreSpec => custom(new Build().keyValueStore(name, options as AnyMaterialized, { key, value } as never)),
   /** A store of one value for each key and time window. Entries expire after `retentionMs`. */
   windowStore: <K, V>(
     name: string,
@@ -245,11 +247,13 @@ export const Stores = {
     },
   ): StoreSpec => {
     const { retentionMs, windowSizeMs: spanMs, retainDuplicates = false, logging = true } = options;
-    return new Build().windowStore(name, { logging }, { key, value } as never, {
-      retentionMs,
-      spanMs,
-      retainDuplicates,
-    });
+    return custom(
+      new Build().windowStore(name, { logging }, { key, value } as never, {
+        retentionMs,
+        spanMs,
+        retainDuplicates,
+      }),
+    );
   },
   /** A store of one value for each key and session. Entries expire after `retentionMs`. */
   sessionStore: <K, V>(
@@ -258,5 +262,5 @@ export const Stores = {
     value: Serde<V>,
     options: { readonly retentionMs: number; readonly logging?: Logging },
   ): StoreSpec =>
-    new Build().sessionStore(name, { logging: options.logging }, { key, value } as never, options.retentionMs),
+    custom(new Build().sessionStore(name, { logging: options.logging }, { key, value } as never, options.retentionMs)),
 };

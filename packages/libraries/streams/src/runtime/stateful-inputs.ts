@@ -26,17 +26,25 @@ export interface StatefulInputsParts {
   readonly notices: Notices;
 }
 
+/**
+ * Whether results depend on each key staying with its task. A custom store without a changelog is lost whenever its task
+ * moves, so its processor must already tolerate a key that arrives without its state, as with a cache.
+ */
+export const needsStableKeys = ({ isGlobal, stores }: SubTopology): boolean =>
+  !isGlobal && stores.some(({ isCustom, logged, source }) => isCustom !== true || logged || source !== undefined);
+
 export class StatefulInputs {
   readonly #stateful: readonly SubTopology[];
   /** Topics in which a key was not in its default partition. */
   readonly #irregular = new Set<string>();
 
   constructor(private readonly parts: StatefulInputsParts) {
-    this.#stateful = parts.subTopologies.filter(({ isGlobal, stores }) => !isGlobal && stores.length > 0);
+    this.#stateful = parts.subTopologies.filter(needsStableKeys);
   }
 
   /** Returns an error if there is no state for one of these partitions, because it was added. */
   async checkAssigned(partitions: readonly TopicPartition[]): Promise<Error | undefined> {
+    this.#warnOfCaches(partitions);
     const added = partitions.find(({ topic, partition }) => partition >= (this.#countOf(topic) ?? Infinity));
     if (added === undefined) return undefined;
     const now = await this.#currentCount(added.topic).catch(() => undefined);
@@ -55,6 +63,21 @@ export class StatefulInputs {
 
   async checkCommit(offsets: readonly TopicPartition[]): Promise<void> {
     for (const topic of this.#irregular) if (offsets.some((one) => one.topic === topic)) await this.#check(topic);
+  }
+
+  #warnOfCaches(partitions: readonly TopicPartition[]): void {
+    const { subTopologies, names, counts, notices } = this.parts;
+    const cached = subTopologies.filter((sub) => sub.stores.length > 0 && !needsStableKeys(sub)).flatMap(sourceTopics);
+    const added = partitions.filter(
+      ({ topic, partition }) => partition >= (counts.get(names.inTopology(topic)) ?? Infinity),
+    );
+    for (const topic of new Set(added.map((one) => one.topic))) {
+      if (!cached.includes(names.inTopology(topic))) continue;
+      notices.warn(
+        `Partitions were added to input topic ${topic}, so some keys now arrive at tasks whose stores have no entries for them`,
+        'ignore this if the stores are caches; otherwise give them changelogs, and call repartition() before the processor',
+      );
+    }
   }
 
   async #checkFirst(topic: string): Promise<void> {
@@ -97,7 +120,7 @@ export class StatefulInputs {
     return this.parts.names.isInternal(this.parts.names.inTopology(topic));
   }
 
-  /** Returns undefined unless a task with stores reads the topic. */
+  /** Returns undefined unless a task that needs stable keys reads the topic. */
   #countOf(topic: string): number | undefined {
     const name = this.parts.names.inTopology(topic);
     return this.#stateful.some((sub) => sourceTopics(sub).includes(name)) ? this.parts.counts.get(name) : undefined;

@@ -57,7 +57,7 @@ import { waitForCluster } from './wait-for-cluster.js';
 import { RunningTask } from './running-task.js';
 import { seekToStart } from './start-offsets.js';
 import type { StartOffsetsParts } from './start-offsets.js';
-import { StatefulInputs } from './stateful-inputs.js';
+import { StatefulInputs, needsStableKeys } from './stateful-inputs.js';
 import { Counts } from './streams-metrics.js';
 import type { StreamsMetrics } from './streams-metrics.js';
 import { TaskSet } from './task-set.js';
@@ -455,7 +455,7 @@ export class Streams {
    */
   async #firstCounts(resetOf: StartOffsetsParts['resetOf']): Promise<ReadonlyMap<string, number>> {
     const unlogged = this.#subTopologies.filter(
-      ({ isGlobal, stores }) => !isGlobal && stores.some(({ source, logged }) => source !== undefined || !logged),
+      (sub) => needsStableKeys(sub) && sub.stores.some(({ source, logged }) => source !== undefined || !logged),
     );
     if (unlogged.length === 0 && this.#inputTopics().every((topic) => resetOf(topic) !== 'latest')) return new Map();
     const counts = await committedCounts(this.#client.admin(), this.#options.applicationId);

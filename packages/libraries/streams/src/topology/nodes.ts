@@ -46,6 +46,8 @@ export interface StoreSpec {
   readonly key?: Serde<unknown>;
   /** The store keeps earlier values of each key. */
   readonly isVersioned?: boolean;
+  /** The store belongs to a custom processor. Without a changelog, it does not prevent added partitions. */
+  readonly isCustom?: boolean;
   /** The topic that populates the store. If set, the store has no changelog. */
   readonly source?: StoreSource | undefined;
 }
