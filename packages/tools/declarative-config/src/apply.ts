@@ -22,6 +22,8 @@ export interface ApplyOptions {
   readonly prune: boolean;
   /** Skipped documents. An object that one of them names is not pruned. */
   readonly lookalikes?: readonly Lookalike[];
+  /** Reasons to suspect that the input lacks documents. If there are any, each deletion fails. */
+  readonly omissions?: readonly string[];
   /** Allows pruning of topics that contain records. */
   readonly mayDeleteRecords: boolean;
   /** Sets passwords that cannot be compared. */
@@ -113,6 +115,12 @@ async function* prune(
         if (named !== undefined) {
           throw new Error(
             `it was not deleted, because ${named.where} declares it with another apiVersion; use ${API_VERSION} there, or remove that document`,
+          );
+        }
+        const { omissions = [] } = options;
+        if (omissions.length > 0) {
+          throw new Error(
+            `it was not deleted, because declarations may be missing: ${omissions.join('; ')}. Correct the input; a file with only a comment declares nothing on purpose`,
           );
         }
         const planned = await planRemoval(target, one, options);

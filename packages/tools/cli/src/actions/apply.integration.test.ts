@@ -161,6 +161,11 @@ test('apply --prune deletes only objects that apply created, and needs extra con
   expect((await owned()).out).toMatch(/nothing changed: 1 unchanged/);
   const empty = await barnabas(['apply', '-f', all, '-f', '-', '--owner', 'test', '--prune'], { stdin: [] });
   expect(empty).toMatchObject({ code: 1, err: expect.stringContaining('standard input has no documents') });
+  const unused = documents('unused', { '.gitkeep': '' });
+  expect((await owned('-f', unused, '--prune', '--dry-run')).out).toContain('- User ann');
+  expect(await barnabas(['apply', '-f', all, '-f', '-', '--owner', 'new', '--prune'], { stdin: [] })).toMatchObject({
+    code: 0,
+  });
   writeFileSync(path.join(all, 'gone.ymal'), gone ?? '');
   expect(await owned('--prune')).toMatchObject({ code: 1, err: expect.stringContaining('gone.ymal has Barnabas') });
   rmSync(path.join(all, 'gone.ymal'));

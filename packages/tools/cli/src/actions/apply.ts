@@ -39,11 +39,6 @@ async function run(context: CommandContext, flags: Flags, dryRun: boolean) {
   const documents = readDocuments(texts);
   const { declared, problems } = documents;
   if (declared.length + problems.length === 0) throw noDeclarationsError(flags.filename, documents);
-  if (flags.prune === true && omissions.length > 0) {
-    throw new CliError(
-      `Cannot prune, because declarations may be missing: ${omissions.join('; ')}. Correct the input, or omit --prune.`,
-    );
-  }
   const report = (text: string) => (context.json ? undefined : context.note(text));
   for (const { where, object, text } of problems) {
     report(`${where}: ${object === undefined ? '' : `${object}: `}${text}`);
@@ -58,6 +53,7 @@ async function run(context: CommandContext, flags: Flags, dryRun: boolean) {
       dryRun,
       prune,
       lookalikes: documents.lookalikes,
+      omissions,
       owner: flags.owner,
       sourcesOf: sourcesOf(context, documents),
       mayDeleteRecords: flags.deleteRecords === true,

@@ -20,7 +20,7 @@ export async function readFiles(context: CommandContext, names: readonly string[
   const texts: NamedText[] = [];
   const omissions: string[] = [];
   for (const given of names) {
-    let isEmpty = true;
+    const first = texts.length;
     for (const name of given === '-' ? [given] : filesOf(given)) {
       if (name !== given && !DOCUMENTS.test(name)) {
         if (hasDeclarations(name)) omissions.push(`${name} has Barnabas documents, but is not named .yaml or .json`);
@@ -28,9 +28,10 @@ export async function readFiles(context: CommandContext, names: readonly string[
       }
       const { text, where } = await readText(context, name, { what: 'the documents in', make: USAGE_HINT });
       texts.push({ file: where, text });
-      isEmpty &&= text.trim() === '';
     }
-    // A command that failed leaves its pipe or its output file empty.
+    // A command that failed leaves its output empty. A directory with only a .gitkeep or a manual is empty on purpose.
+    const own = texts.slice(first);
+    const isEmpty = own.length === 0 ? readdirSync(given).length === 0 : own.every(({ text }) => text.trim() === '');
     if (isEmpty) omissions.push(`${given === '-' ? 'standard input' : given} has no documents`);
   }
   return { texts, omissions };

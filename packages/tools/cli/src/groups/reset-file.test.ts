@@ -46,6 +46,7 @@ describe('offsets files saved by a spreadsheet', () => {
     ['exponents that keep all digits', clean.replace('12', '1.2E+01')],
     ['a header row', `TOPIC,PARTITION,CURRENT-OFFSET\n${clean}`],
     ['a title above the header row', `Offsets of billing\n\nTopic;Partition;Offset\n${clean.replaceAll(',', ';')}`],
+    ['a remark', 'topic,partition,offset\nclicks,0,12,was 99\nclicks,1,3\na-b,0,7'],
     ['current and new offsets', 'topic,partition,current-offset,new-offset\nclicks,0,99,12\nclicks,1,99,3\na-b,0,99,7'],
     ['columns in another order', 'offset,topic,partition\n12,clicks,0\n3,clicks,1\n7,a-b,0'],
   ])('parses an offsets file saved by a spreadsheet with %s', (_, text) => {

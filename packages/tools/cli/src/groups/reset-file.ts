@@ -96,8 +96,9 @@ function offsetOf({ cells, line }: CsvRow, columns: Columns, where: string): Fil
   const topic = withoutFormulaGuard(cells[columns.topic] ?? '');
   const partition = wholeNumberCell(cells[columns.partition] ?? '');
   const offset = wholeNumberCell(cells[columns.offset] ?? '');
-  // An unquoted 1,234 would otherwise be read as offset 1.
-  const isTooLong = cells.length > columns.count;
+  // An unquoted 1,234 would otherwise be read as offset 1. Other surplus cells are remarks.
+  const isSplit = columns === MULTI_GROUP_COLUMNS || /^\d{3}$/.test(cells[columns.offset + 1] ?? '');
+  const isTooLong = cells.length > columns.count && isSplit;
   if (topic === '' || partition === undefined || offset === undefined || isTooLong) {
     throw formatError(where, `line ${line} is ${JSON.stringify(cells.join(','))}${lostDigits(cells)}`);
   }

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { PartitionReplicas } from '@barnabas/metadata/placement';
 import { CliError } from '../errors.js';
-import { parseJson } from '../text/json-file.js';
+import { knownKeys, parseJson } from '../text/json-file.js';
 
 /** Lets the broker choose the directory. */
 export const ANY_DIRECTORY = 'any';
@@ -11,23 +11,38 @@ const id = z
   .int()
   .min(0)
   .max(2 ** 31 - 1);
-const planSchema = z.strictObject({
-  version: z.literal(1).default(1),
-  partitions: z
-    .array(
-      z.strictObject({
-        topic: z.string().min(1),
-        partition: id,
-        replicas: z.array(id).min(1),
-        /** The target log directory of each replica, or ANY_DIRECTORY. */
-        log_dirs: z.array(z.string().min(1)).optional(),
-      }),
-    )
-    .min(1),
-  // The output of `barnabas rebalance --json` is a plan too.
-  brokers: z.unknown().optional(),
-  copiedBytes: z.unknown().optional(),
-});
+/** The JSON output of `rebalance` and `reassign verify` is a plan too, as is one made from a topic's description. */
+const REPORTED = ['brokers', 'copiedBytes', 'complete'];
+const REPORTED_FOR_PARTITION = [
+  ...['current', 'state', 'addingReplicas', 'removingReplicas'],
+  ...[
+    'leader',
+    'leaderEpoch',
+    'partitionEpoch',
+    'isr',
+    'eligibleLeaderReplicas',
+    'offlineReplicas',
+    'lostReplicas',
+    'lineage',
+  ],
+  ...['beginningOffset', 'endOffset', 'lag', 'replicaStates'],
+];
+const partitionSchema = knownKeys(
+  {
+    topic: z.string().min(1),
+    partition: id,
+    replicas: z.array(id).min(1),
+    /** The target log directory of each replica, or ANY_DIRECTORY. */
+    log_dirs: z.array(z.string().min(1)).optional(),
+    /** Confluent's tool always writes it. */
+    observers: z.array(id).max(0, 'observers are not supported').optional(),
+  },
+  REPORTED_FOR_PARTITION,
+);
+const planSchema = knownKeys(
+  { version: z.literal(1).default(1), partitions: z.array(partitionSchema).min(1) },
+  REPORTED,
+);
 
 export function formatPlan(partitions: readonly PartitionReplicas[]): string {
   return JSON.stringify({

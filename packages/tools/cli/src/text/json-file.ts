@@ -1,6 +1,21 @@
 /** Validates user-supplied JSON against a schema, and reports an error in one line with its location. */
-import { messageOf } from '@barnabas/common/values';
-import type { z } from 'zod';
+import { isObject, messageOf } from '@barnabas/common/values';
+import { z } from 'zod';
+
+/** The usual substitutes for comments, which JSON lacks. */
+const COMMENT_KEY = /^(?:_*(?:comments?|description|notes?|reason)_*|\$schema|\$comment|\/\/.*|#.*)$/i;
+
+/** An object without unknown keys, which may be instructions. Comments and the `ignored` keys are dropped. */
+export function knownKeys<Shape extends z.ZodRawShape>(
+  shape: Shape,
+  ignored: readonly string[] = [],
+): z.ZodType<z.infer<z.ZodObject<Shape>>> {
+  const isKept = ([key]: readonly [string, unknown]): boolean => !COMMENT_KEY.test(key) && !ignored.includes(key);
+  return z.preprocess(
+    (value) => (isObject(value) ? Object.fromEntries(Object.entries(value).filter(isKept)) : value),
+    z.strictObject(shape),
+  );
+}
 
 /** `toError` builds the error from a description of the problem. */
 export function parseJson<Schema extends z.ZodType>(
@@ -29,7 +44,7 @@ function repeatedKeyIn(text: string): string | undefined {
     if (token === '{') objects.push(new Set());
     else if (token === '}') objects.pop();
     else if (colon !== undefined) {
-      if (objects.at(-1)?.has(key) === true) return key;
+      if (objects.at(-1)?.has(key) === true && !COMMENT_KEY.test(key.slice(1, -1))) return key;
       objects.at(-1)?.add(key);
     }
   }

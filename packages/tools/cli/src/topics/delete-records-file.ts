@@ -1,13 +1,13 @@
 /** Parses a file that lists the records to delete, in the format of kafka-delete-records. Pure. */
 import { z } from 'zod';
 import { CliError } from '../errors.js';
-import { parseJson } from '../text/json-file.js';
+import { knownKeys, parseJson } from '../text/json-file.js';
 
-const schema = z.strictObject({
+const schema = knownKeys({
   version: z.literal(1).default(1),
   partitions: z
     .array(
-      z.strictObject({
+      knownKeys({
         topic: z.string().min(1),
         partition: z
           .int()

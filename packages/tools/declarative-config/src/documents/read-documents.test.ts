@@ -45,6 +45,12 @@ test.each([
   expect(problems).toMatchObject([{ where, text: expect.stringContaining(text) as string }]);
 });
 
+test('accepts remarks in metadata, but no field of the spec', () => {
+  const topicWith = (field: string) => read(`{${HEAD}, kind: Topic, metadata: {name: t, ${field}}}`);
+  expect(topicWith('owner: billing').problems).toEqual([]);
+  expect(topicWith('deletionPolicy: Retain').problems).toHaveLength(1);
+});
+
 test('does not overlook a declaration in a misspelled list, or one with a derived name in another API group', () => {
   const topic = `{${HEAD}, kind: Topic, metadata: {name: t}}`;
   expect(read(`{apiVersion: v1, kind: list, items: [${topic}]}`).declared).toMatchObject([{ name: 't' }]);

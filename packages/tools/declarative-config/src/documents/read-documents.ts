@@ -54,13 +54,6 @@ export function readDocuments(texts: readonly NamedText[]): ReadDocuments {
   return reader;
 }
 
-/** The fields of Kubernetes' ObjectMeta. */
-const METADATA_FIELDS = new Set([
-  ...['name', 'generateName', 'namespace', 'labels', 'annotations', 'finalizers', 'ownerReferences', 'managedFields'],
-  ...['uid', 'resourceVersion', 'generation', 'selfLink', 'clusterName'],
-  ...['creationTimestamp', 'deletionTimestamp', 'deletionGracePeriodSeconds'],
-]);
-
 /** Locates the parts of a document in its file. */
 interface Place {
   /** FILE:LINE. */
@@ -167,12 +160,11 @@ class Reader implements ReadDocuments {
     if (knownKind === undefined) return void invalid(`unknown kind ${kind}; valid kinds are ${kinds}`, ['kind']);
     if (typeof name !== 'string' || name === '') return void invalid('metadata.name is missing', ['metadata']);
     // A spec that is indented too far would otherwise declare an object without settings or ACLs.
-    const misplaced = Object.keys(metadata ?? {}).find((key) => !METADATA_FIELDS.has(key));
+    const misplaced = Object.keys(metadata ?? {}).find(
+      (key) => key === 'spec' || (key !== 'name' && Object.hasOwn(knownKind.spec.fields, key)),
+    );
     if (misplaced !== undefined)
-      return void invalid(`unknown field metadata.${misplaced}; check its spelling and indentation`, [
-        'metadata',
-        misplaced,
-      ]);
+      return void invalid(`unknown field metadata.${misplaced}; check its indentation`, ['metadata', misplaced]);
     // Allow `status`: the operator writes it, and `kubectl get -o yaml` prints it.
     const [extra] = Object.keys(rest).filter((key) => key !== 'status');
     if (extra !== undefined) invalid(`unknown field ${extra}; valid fields are metadata and spec`, [extra]);
