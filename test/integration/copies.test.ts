@@ -44,18 +44,18 @@ test('every kind of copy is listed, printed, reported and removed', async () => 
     .filter((file) => fs.readFileSync(file).includes('private-record'));
   for (const suffix of ['.aside-1', '.aside-99999999999999.expires']) fs.cpSync(log, log + suffix, { recursive: true });
   fs.cpSync(at('controller'), at('controller.set-aside-2'), { recursive: true });
-  fs.cpSync(records, at('broker', 'journal.damaged', '1.abcdef01.damaged'));
+  fs.cpSync(records, at('broker', 'journal.damaged', '1.whole.abcdef01.damaged'));
   fs.cpSync(records, path.join(log, '3.log.abcdef01.damaged'));
   fs.cpSync(at('metadata-copy', 'broker-1'), at('metadata-copy', 'broker-1.forgotten-1-2-3'));
   expect(await listed()).toEqual([
-    'journal broker/journal.damaged/1.abcdef01.damaged',
+    'journal broker/journal.damaged/1.whole.abcdef01.damaged',
     'set-aside broker/orders-0.aside-1',
     'set-aside broker/orders-0.aside-99999999999999.expires',
     'fragment broker/orders-0/3.log.abcdef01.damaged',
     'metadata-log controller.set-aside-2',
     'metadata-copy metadata-copy/broker-1.forgotten-1-2-3',
   ]);
-  for (const name of [`${log}.aside-1`, '1.abcdef01.damaged'])
+  for (const name of [`${log}.aside-1`, '1.whole.abcdef01.damaged'])
     expect(await copies('dump', name)).toMatchObject({ code: 0, out: expect.stringContaining('private-record') });
   expect(await copies('remove', log, '--yes')).toMatchObject({
     code: 1,
@@ -86,6 +86,11 @@ test('every kind of copy is listed, printed, reported and removed', async () => 
   for (const name of ['journal.damaged', 'controller.set-aside-2', 'forgotten-1-2-3'])
     expect(health.out).toContain(name);
   expect(await metric(running, 'barnabas_copies_to_review')).toBe(4);
+  const earlier = at('broker', 'journal.damaged', '2.abcdef01.damaged');
+  fs.writeFileSync(earlier, '');
+  const all: unknown = JSON.parse((await copies('list', '--json')).out);
+  expect(all).toContainEqual(expect.objectContaining({ path: earlier, needsReview: false }));
+  fs.rmSync(earlier);
 
   await command(['topics', 'delete', 'orders', '--yes'], { bootstrap: running.bootstrap ?? '' });
   await until(async () => !(await listed()).some((copy) => copy.includes('orders')));

@@ -79,11 +79,14 @@ function logCopy(location: string, name: string): readonly FoundCopy[] {
 }
 
 async function journalCopies(directory: string): Promise<readonly FoundCopy[]> {
-  return (await namesIn(directory)).map((name) =>
-    name.includes('.tail.')
-      ? copyAt(path.join(directory, name), 'fragment', 'an unfinished write to the journal')
-      : copyAt(path.join(directory, name), 'journal', 'a damaged journal file, with records of any topic', true),
-  );
+  return (await namesIn(directory)).map((name) => {
+    const location = path.join(directory, name);
+    if (name.includes('.tail.')) return copyAt(location, 'fragment', 'an unfinished write to the journal');
+    if (name.includes('.whole.'))
+      return copyAt(location, 'journal', 'a damaged journal file, with records of any topic', true);
+    // Release 0.3.0 also made such a copy after an ordinary crash, and reported any loss for its partitions.
+    return copyAt(location, 'journal', 'a journal file that an earlier release kept, with records of any topic');
+  });
 }
 
 function metadataLogCopy(location: string, name: string, log: string): readonly FoundCopy[] {

@@ -118,7 +118,7 @@ async function inspect(files: JournalFiles, content: JournalContent, ledger: Led
     const bytes = await files.read(name);
     // The records before an unfinished write are replayed, and a copy of them would outlive their topics.
     const copy = await (isDamaged
-      ? files.setAside(name, bytes)
+      ? files.setAside(`${name}.whole`, bytes)
       : files.setAside(`${name}.tail`, bytes.subarray(intactBytes)));
     if (copy !== undefined) setAside.push(copy);
   }
