@@ -12,6 +12,7 @@ import { v1 } from '@barnabas/protocol';
 import { Nodes, readAll, until } from '../support/nodes';
 
 const CONFIG = {
+  'log.retention.check.interval.ms': 200,
   'offsets.topic.num.partitions': 1,
   'transaction.state.log.num.partitions': 1,
   'offsets.topic.replication.factor': 1,
@@ -231,6 +232,52 @@ test('an idle mirror deletes what its source deletes, unless it has its own rete
   await send(west, 'idle', ['4']);
   await until(async () => (await endOf(north, 'own.idle')) === 5);
   expect(await startOf('own.idle')).toBe(0);
+}, 180_000);
+
+test('a mirror applies its retention once its source is deleted', async () => {
+  const configs = { 'retention.ms': '86400000' };
+  await west.admin().createTopics([{ name: 'orphan', partitions: 1, configs }]);
+  await send(west, 'orphan', numbers(0, 4));
+  await link(north, 'orphan', west, { topics: 'orphan' });
+  await caughtUp('orphan', west, north);
+  await west.admin().deleteTopics(['orphan']);
+  const resource = { type: 'topic', name: 'orphan' } as const;
+  await until(async () => {
+    await north.admin().incrementalAlterConfigs([{ resource, ops: [{ key: 'retention.ms', value: '1' }] }]);
+    return (await north.admin().listOffsets([{ topic: 'orphan', partition: 0, spec: 'earliest' }]))[0]?.offset === 4;
+  });
+}, 180_000);
+
+test('a cluster creates its own state topics unless its source has them, and unused ones become mirrors', async () => {
+  const started = await Promise.all(['source', 'standby'].map((name) => nodes.start({ name, config: CONFIG })));
+  const [source, standby] = started.map((node) => nodes.client(node)) as [BarnabasClient, BarnabasClient];
+  bootstraps.set(source, started[0]?.bootstrap ?? '');
+  const start = (site: number) => {
+    const partitions = { 'offset.storage.partitions': '1', 'status.storage.partitions': '1' };
+    const config = {
+      'bootstrap.servers': started[site]?.bootstrap ?? '',
+      listeners: 'http://127.0.0.1:0',
+      ...partitions,
+    };
+    return ConnectWorker.start({ config, modules: ['@barnabas/connectors'], logger: silentLogger });
+  };
+  const create = (client: BarnabasClient, name: string) => client.admin().createTopics([{ name, partitions: 1 }]);
+  await create(source, 'lines');
+  await link(standby, 'all', source, { 'refresh.interval.ms': '3600000' });
+  await caughtUp('lines', source, standby);
+  await create(source, '_sql');
+  await expect(create(standby, '_sql')).rejects.toThrow('this cluster is a standby');
+  await create(standby, '_schemas');
+
+  const workers = [await start(1), await start(0)] as const;
+  try {
+    const config = { 'connector.class': 'FileSinkConnector', topics: 'lines', directory: `${nodes.root}/files` };
+    await workers[1].operations.create('sink', config);
+    await link(standby, 'all', source);
+    await until(() => workers[0].operations.names().includes('sink'));
+  } finally {
+    await Promise.all(workers.map((worker) => worker.close()));
+  }
 }, 180_000);
 
 test('queue workers resume on a promoted mirror, even if the queue holds delayed records', async () => {

@@ -153,6 +153,7 @@ export class ReplicaNode {
     const cleanup = { image: () => follower.image, config, configs, logs, remote, clock, timers, logger, onFault };
     this.cleanup = new LogCleanup({
       ...cleanup,
+      hasLostSource: (partition) => this.mirrors?.hasLostSource(partition) === true,
       isHung: (partition) => this.hungDisks.isHung(partition),
       driver: this.driver,
       metrics: environment.metrics,

@@ -3,6 +3,7 @@ import type { InvariantError, Timers } from '@barnabas/common';
 import { internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { ServiceRegistration } from '@barnabas/rpc';
+import type { Mirrors } from './mirror/mirrors.js';
 import type { RepairHandlers } from './repair/repair-handlers.js';
 import type { LeaderSide } from './replication/leader-side.js';
 import { coalescingFollowerStream } from './replication/messages.js';
@@ -12,6 +13,7 @@ import { notServingError } from './not-available.js';
 interface ServingNode {
   readonly leaderSide: LeaderSide;
   readonly inspector: LogInspector;
+  readonly mirrors: Pick<Mirrors, 'sourceHas'> | undefined;
 }
 
 /** `node` returns undefined until the broker is registered and unfenced, and again once it stops (race 19). */
@@ -31,6 +33,9 @@ export function replicationService(
     {
       replicate: (stream) => serving().leaderSide.replicate(coalescingFollowerStream(stream, timers)),
       inspectLogs: async (request) => serving().inspector.inspect(request),
+      findSourceTopic: async ({ link, topic }) => ({
+        exists: (await serving().mirrors?.sourceHas(link, topic)) === true,
+      }),
       ...repair,
     },
     onFault,

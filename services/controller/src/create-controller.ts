@@ -149,7 +149,7 @@ class ControllerRole implements Role {
     );
     void this.#runtime.active.then(() => this.#readiness.activated());
     this.services = [
-      controllerService(this.#runtime, this.#scrubber, this.#fence, this.#readiness),
+      controllerService(this.#runtime, this.#scrubber, brokers, this.#fence, this.#readiness),
       admin,
       this.#quorum.service,
     ];

@@ -27,17 +27,22 @@ export function followsSourceStart({ configs }: MetadataImage, topic: TopicImage
   return isRestoreLink(link) || topic.name.endsWith('-repartition') || !rulesOf(entries).hasOwnRetention;
 }
 
+/** The links that would create a mirror with this name, if their source had the topic. */
+export function linksThatMirror({ configs }: MetadataImage, name: string): string[] {
+  return [...configs.mirrors].flatMap(([link, entries]) => (rulesOf(entries).mirrors(name) ? [link] : []));
+}
+
 /**
- * The link that would mirror a topic of this name, if this cluster is its standby: the link has mirrors, and none of
- * them is promoted.
+ * The link that reserves a state topic's name, if this cluster is its standby: the link has mirrors, none of them is
+ * promoted, and its `topics` mentions the name. A match by a wildcard does not show that the source will ever have it.
  */
-export function standbyLinkOf({ configs, topics }: MetadataImage, name: string): string | undefined {
-  for (const [link, entries] of configs.mirrors) {
-    if (!rulesOf(entries).mirrors(name)) continue;
-    const own = [...topics.values()].filter(({ mirror }) => mirror?.link === link);
-    if (own.length > 0 && own.every(isMirror)) return link;
-  }
-  return undefined;
+export function standbyLinkOf(image: MetadataImage, name: string): string | undefined {
+  const [stem = name] = name.split('-');
+  return linksThatMirror(image, name).find((link) => {
+    if (image.configs.mirrors.get(link)?.get('topics')?.includes(stem) !== true) return false;
+    const own = [...image.topics.values()].filter(({ mirror }) => mirror?.link === link);
+    return own.length > 0 && own.every(isMirror);
+  });
 }
 
 function rulesOf(entries: LinkEntries): LinkRules {

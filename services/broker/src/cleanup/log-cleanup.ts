@@ -9,6 +9,7 @@ import { CleanupLogs } from './cleanup-logs.js';
 import { LogCleaner } from './log-cleaner.js';
 import type { PartitionTask, Stall, TaskEnvironment } from './partition-task.js';
 import { retentionTask } from './retention.js';
+import type { RetentionOptions } from './retention.js';
 import { Tiering } from './tiering.js';
 
 export interface LogCleanupOptions extends TaskEnvironment {
@@ -18,6 +19,7 @@ export interface LogCleanupOptions extends TaskEnvironment {
   readonly image: () => MetadataImage;
   readonly logs: LogManager;
   readonly remote: RemoteStore | undefined;
+  readonly hasLostSource: RetentionOptions['hasLostSource'];
   readonly metrics: Metrics;
   readonly memory: MemoryBudget;
 }

@@ -1,7 +1,7 @@
 /**
  * Applies retention.ms and retention.bytes to every replica, every log.retention.check.interval.ms. A follower takes its log
  * start from the leader, but closes its own segments and removes expired records around delayed ones. So does the
- * leader of a mirror, which takes its log start from its source.
+ * leader of a mirror, which takes its log start from its source, as long as that topic exists.
  */
 import { expiryNow } from '@barnabas/common';
 import { followsSourceStart } from '@barnabas/metadata';
@@ -14,6 +14,7 @@ import type { Outcome, TaskEnvironment } from './partition-task.js';
 export interface RetentionOptions extends TaskEnvironment {
   readonly logs: CleanupLogs;
   readonly image: () => MetadataImage;
+  readonly hasLostSource: (partition: ReplicaPartition) => boolean;
   readonly intervalMs: number;
 }
 
@@ -24,7 +25,8 @@ export function retentionTask(options: RetentionOptions): PartitionTask {
     if (log === undefined) return 'done';
     const { topic, highWatermark, isLeader } = partition;
     const image = options.image();
-    const isFollower = !isLeader || followsSourceStart(image, image.topics.withId(partition.topicId));
+    const followsSource = followsSourceStart(image, image.topics.withId(partition.topicId));
+    const isFollower = !isLeader || (followsSource && !options.hasLostSource(partition));
     const result = await log.applyRetention({ now: expiryNow(clock), highWatermark, isFollower });
     if (isLeader) logs.reportLogStart(partition, log);
     if (result.deletedSegments > 0) {

@@ -18,6 +18,7 @@ import { ruleChanges } from './acl-sync.js';
 import { CommitFreshness } from './commit-freshness.js';
 import { GroupOffsetSync } from './group-offset-sync.js';
 import type { CapListener } from './group-sync-helpers.js';
+import { idleConnectTopics } from './idle-connect-topics.js';
 import { copiedSettings, initialSettings, isEssential, settingChanges } from './mirror-settings.js';
 import type { SettingRules } from './mirror-settings.js';
 import { NameFilters } from './name-filters.js';
@@ -27,7 +28,7 @@ import { TruncatedPositions } from './truncated-positions.js';
 
 export type MirrorController = Pick<
   ControllerClient,
-  'createTopics' | 'createPartitions' | 'incrementalAlterConfigs' | 'alterMirrorPartition'
+  'createTopics' | 'createPartitions' | 'incrementalAlterConfigs' | 'alterMirrors' | 'alterMirrorPartition'
 >;
 
 export interface LinkSynchronizerParts {
@@ -121,6 +122,7 @@ export class LinkSynchronizer {
     const selectedTopics = topics.filter(({ name }) => isIncluded(name));
     const remote = new Map(mirrors.topics.map((topic) => [topic.topicId, topic]));
     // A failure in one step, such as a missing permission, does not block the others.
+    await this.#attempt(problems, () => this.#adoptConnectTopics(selectedTopics, remote));
     await this.#attempt(problems, () => this.#createMissing(selectedTopics, remote, problems));
     this.#recordDeleted(topics, problems);
     await this.#attempt(problems, () => this.#addPartitions(topics, problems));
@@ -210,6 +212,20 @@ export class LinkSynchronizer {
         `Topic ${mirror.topic} was deleted in the source cluster, or is not visible to this link. Its mirror ${name} is no longer updated. Promote or delete it.`,
       );
     }
+  }
+
+  /** Kafka Connect's records have another format. A topic that is rejected is then reported as a conflict. */
+  async #adoptConnectTopics(
+    wanted: readonly TopicDescription[],
+    remote: ReadonlyMap<string, MirrorTopicDescription>,
+  ): Promise<void> {
+    const { link, config, admin: source } = this.source;
+    const { image, admin: local, controller, clusterId } = this.#parts;
+    if (config['source.type'] === 'kafka' || config['topic.prefix'] !== '') return;
+    const foreign = wanted.filter(({ topicId }) => !pathOf(remote.get(topicId)).includes(clusterId));
+    const topics = await idleConnectTopics(image(), foreign, { local, source });
+    if (topics.length > 0)
+      await controller.alterMirrors({ link, topics, action: v1.MirrorAction.FOLLOW, timeoutMs: 0 });
   }
 
   async #createMissing(

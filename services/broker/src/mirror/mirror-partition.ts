@@ -128,15 +128,28 @@ export class MirrorPartition {
   }
 
   progress(): v1.MirrorProgress {
-    const { partition, mirror } = this.#parts;
+    const { partition } = this.#parts;
     const sourceEndOffset = this.#sourceEndOffset;
     const lag = sourceEndOffset < 0 ? -1 : this.#lag;
+    const error = this.#problem;
+    const endOffset = partition.logEndOffset;
+    return { sourceEndOffset, endOffset, lag, lagMs: this.#lagMs ?? -1, error: error && errorToProto(error) };
+  }
+
+  get hasLostSource(): boolean {
+    // A subscription waits for a deleted topic without an error. The metadata stays cached during an outage.
+    if (this.#subscription !== undefined && this.source.router.view.topic(this.#parts.mirror.topic) === undefined)
+      return true;
+    const name = this.#problem?.errorName;
+    return name === 'UNKNOWN_TOPIC_OR_PARTITION' || name === 'INCONSISTENT_TOPIC_ID';
+  }
+
+  get #problem(): BarnabasError | undefined {
+    const { partition, mirror } = this.#parts;
     const topicId = this.source.router.view.topic(mirror.topic)?.topicId ?? mirror.topicId;
     // The source does not end a subscription when its topic is deleted and created again.
     const isDifferentTopic = mirror.topicId !== '' && mirror.topicId !== topicId;
-    const error = isDifferentTopic ? recreatedTopicError(mirror.topic, partition.topic) : this.#error;
-    const endOffset = partition.logEndOffset;
-    return { sourceEndOffset, endOffset, lag, lagMs: this.#lagMs ?? -1, error: error && errorToProto(error) };
+    return isDifferentTopic ? recreatedTopicError(mirror.topic, partition.topic) : this.#error;
   }
 
   /** At least 1 while any offset is missing, because 0 means that the mirror is complete. */

@@ -127,6 +127,16 @@ export class Mirrors {
     return rejections;
   }
 
+  /** Rejects if the source cluster does not respond. */
+  async sourceHas(link: string, topic: string): Promise<boolean> {
+    return ((await this.#source(link)?.admin.listTopics()) ?? []).some(({ name }) => name === topic);
+  }
+
+  /** Whether the source topic of a mirror partition that this broker leads has been deleted or recreated. */
+  hasLostSource(partition: ReplicaPartition): boolean {
+    return this.#partitions.get(partition)?.hasLostSource === true;
+  }
+
   /** The progress of a partition that this broker leads, or undefined if it is not a mirror. */
   progress(partition: ReplicaPartition): v1.MirrorProgress | undefined {
     const followed = this.#partitions.get(partition);

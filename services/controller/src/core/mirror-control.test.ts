@@ -110,8 +110,10 @@ function create(name: string): string | undefined {
     ?.message;
 }
 
-test('a standby does not create the state topics that its link would mirror', () => {
+test('a standby does not create the state topics that its link names', () => {
   createMirror('orders');
+  expect(create('connect-status')).toBeUndefined();
+  configure('west', { topics: '.*|_schemas|connect-.*' });
   const request = { name: '_schemas', partitions: 1, replicationFactor: 1, configs: {} };
   const createSchemas = () => core.run(core.topics.createInternalTopic(core.image, request)).result.error?.message;
   expect(createSchemas()).toMatch('this cluster is a standby');

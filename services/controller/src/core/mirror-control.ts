@@ -71,14 +71,15 @@ export function checkLinkOf(image: MetadataImage, link: string): void {
 
 /**
  * Throws POLICY_VIOLATION for a state topic that this cluster should mirror. Once it exists, the link could never
- * copy the source's, and a failover would lose those schemas, queries or connectors.
+ * copy the source's, and a failover would lose those schemas, queries or connectors. `sources` has the link for each
+ * topic that a source cluster is known to have.
  */
-export function checkNotOnStandby(image: MetadataImage, name: string): void {
-  const link = STATE_TOPICS.has(name) ? standbyLinkOf(image, name) : undefined;
+export function checkNotOnStandby(image: MetadataImage, name: string, sources?: ReadonlyMap<string, string>): void {
+  const link = STATE_TOPICS.has(name) ? (sources?.get(name) ?? standbyLinkOf(image, name)) : undefined;
   if (link === undefined) return;
   throw new BarnabasError(
     'POLICY_VIOLATION',
-    `Cannot create topic ${name}: this cluster is a standby, and link ${link} mirrors that topic as soon as the source cluster has it. Use the source cluster, or promote the mirrors ("barnabas mirrors promote ${link}"). If this cluster needs its own ${name}, add it to topics.exclude of the link.`,
+    `Cannot create topic ${name}: this cluster is a standby, and link ${link} is to mirror that topic from the source cluster. Write to the source cluster, or wait for the mirror and promote it ("barnabas mirrors promote ${link}"). If this cluster needs its own ${name}, add it to topics.exclude of the link.`,
     { topic: name, link },
   );
 }

@@ -33,7 +33,12 @@ export class TopicControl {
     private readonly withFailedDisks: ReadonlySet<number> = new Set(),
   ) {}
 
-  createTopics(image: MetadataImage, request: v1.CreateTopicsRequest): Decision<v1.CreateTopicsResult[]> {
+  /** See `checkNotOnStandby` for `sources`. */
+  createTopics(
+    image: MetadataImage,
+    request: v1.CreateTopicsRequest,
+    sources?: ReadonlyMap<string, string>,
+  ): Decision<v1.CreateTopicsResult[]> {
     const plan = new Plan(image);
     const budget = new PartitionBudget();
     const repeated = duplicateNames(request.topics);
@@ -41,7 +46,7 @@ export class TopicControl {
       try {
         rejectDuplicates(topic.name, repeated);
         rejectInternal(topic.name);
-        return this.#create(plan, topic, budget, true);
+        return this.#create(plan, topic, budget, true, sources);
       } catch (error) {
         const failure = rejection(error);
         return { name: topic.name, topicId: '', partitions: 0, replicationFactor: 0, error: failure };
@@ -77,6 +82,7 @@ export class TopicControl {
   createInternalTopic(
     image: MetadataImage,
     { name, partitions, replicationFactor, configs }: internal.CreateInternalTopicRequest,
+    sources?: ReadonlyMap<string, string>,
   ): Decision<InternalTopicResult> {
     const plan = new Plan(image);
     try {
@@ -89,7 +95,7 @@ export class TopicControl {
       const minInSync = Number(configs['min.insync.replicas'] ?? 0);
       // Tolerate the failure of one replica.
       if (minInSync >= replicas) topic.configs['min.insync.replicas'] = String(Math.max(1, replicas - 1));
-      const result = this.#create(plan, topic, new PartitionBudget(), false);
+      const result = this.#create(plan, topic, new PartitionBudget(), false, sources);
       return plan.decide({ result, created: true });
     } catch (error) {
       const result = { name, topicId: '', partitions: 0, replicationFactor: 0, error: rejection(error) };
@@ -139,11 +145,17 @@ export class TopicControl {
     return request.validateOnly ? reply(results) : plan.decide(results);
   }
 
-  #create(plan: Plan, topic: v1.NewTopic, budget: PartitionBudget, isRequested: boolean): v1.CreateTopicsResult {
+  #create(
+    plan: Plan,
+    topic: v1.NewTopic,
+    budget: PartitionBudget,
+    isRequested: boolean,
+    sources?: ReadonlyMap<string, string>,
+  ): v1.CreateTopicsResult {
     const { name } = topic;
     checkNewName(plan.image, name);
     const mirror = topic.mirror === undefined ? undefined : checkedMirror(plan.image, topic.mirror);
-    if (mirror === undefined) checkNotOnStandby(plan.image, name);
+    if (mirror === undefined) checkNotOnStandby(plan.image, name, sources);
     const count = this.#partitionCount(topic);
     budget.check(count);
     checkGrowth(plan.image, name, { topics: 1, partitions: count });

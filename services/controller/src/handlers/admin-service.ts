@@ -45,6 +45,7 @@ import type { Decision } from '../core/index.js';
 import type { ControllerRuntime } from '../runtime/controller-runtime.js';
 import { describeNodes } from '../runtime/node-versions.js';
 import { featuresOfQuorum } from '../runtime/quorum-features.js';
+import { findInSources } from '../runtime/source-topics.js';
 import { scrubCluster } from '../scrub/cluster-scrub.js';
 import type { ScrubRoutes } from '../scrub/cluster-scrub.js';
 import { timeoutOf } from './deadline.js';
@@ -84,10 +85,14 @@ export function adminService(
     ...quorumHandlers(runtime),
     startScrub: ({ nodeIds }) => scrubCluster(runtime, scrub, nodeIds, true),
     describeScrub: ({ nodeIds }) => scrubCluster(runtime, scrub, nodeIds, false),
-    createTopics: (request, context) =>
-      change(request, context, (image) =>
-        markAssigned(image, runtime.topics.createTopics(image, request), request.topics),
-      ),
+    createTopics: async (request, context) => {
+      const names = request.topics.flatMap(({ name, mirror }) => (mirror === undefined ? [name] : []));
+      const lookup = findInSources(runtime.timeline.committed, scrub.brokers, names);
+      const sources = lookup && (await lookup);
+      return change(request, context, (image) =>
+        markAssigned(image, runtime.topics.createTopics(image, request, sources), request.topics),
+      );
+    },
     deleteTopics: (request, context) =>
       change(request, context, (image) => rememberDeletions(image, runtime.topics.deleteTopics(image, request.names))),
     createPartitions: (request, context) =>

@@ -27,11 +27,14 @@ import { localVersions } from '../runtime/node-versions.js';
 import type { QuorumReadiness } from '../runtime/readiness.js';
 import type { RecoveryFence } from '../runtime/recovery-fence.js';
 import type { MetadataScrubber } from '../scrub/metadata-scrubber.js';
+import { findInSources } from '../runtime/source-topics.js';
+import type { BrokerRoute } from '../runtime/unclean-elections.js';
 import { timeoutOf } from './deadline.js';
 
 export function controllerService(
   runtime: ControllerRuntime,
   scrubber: MetadataScrubber,
+  brokers: BrokerRoute,
   fence?: Pick<RecoveryFence, 'check'>,
   readiness?: Pick<QuorumReadiness, 'admit'>,
 ): ServiceRegistration {
@@ -67,8 +70,10 @@ export function controllerService(
       return { results, metadataOffset: runtime.timeline.committed.offset, created: { names: created } };
     },
     createInternalTopic: async (request, context) => {
+      const lookup = findInSources(runtime.timeline.committed, brokers, [request.name]);
+      const sources = lookup && (await lookup);
       const outcome = await runtime.submit(
-        (image) => runtime.topics.createInternalTopic(image, request),
+        (image) => runtime.topics.createInternalTopic(image, request, sources),
         timeoutOf(context),
       );
       return { ...outcome, metadataOffset: runtime.timeline.committed.offset };

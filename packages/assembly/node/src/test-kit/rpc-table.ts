@@ -254,6 +254,7 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     replicate: [{ parts: [{ part: { $case: 'hello', hello: clusterRequest } }] }, asNode],
     inspectLogs: [clusterRequest, asNode],
     readRange: [clusterRequest, asNode],
+    findSourceTopic: [{ link: GONE, topic: GONE }, asNode],
     scrubReplicas: [clusterRequest, asNode],
   }),
   ...rows(internal.TransactionParticipantServiceDefinition, {

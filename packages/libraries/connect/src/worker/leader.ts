@@ -180,6 +180,8 @@ export class Leader {
 
   async #share(): Promise<void> {
     const { connectors, members } = this.parts;
+    // A cluster link can still turn topics without records into mirrors.
+    if (connectors.table.keys().length === 0) return;
     const workers = await members.list();
     // This worker may not be listed in the group yet.
     if (!workers.includes(members.worker)) return;

@@ -407,6 +407,20 @@ export interface ScrubReplicasResponse {
   disks: DiskScrub[];
 }
 
+/** Names a topic in the source cluster of a link. */
+export interface FindSourceTopicRequest {
+  /** The link's name. */
+  link: string;
+  /** The topic's name in the source cluster. */
+  topic: string;
+}
+
+/** The source cluster's response. */
+export interface FindSourceTopicResponse {
+  /** Whether it has the topic, and the link may see it. False for an unknown or unusable link. */
+  exists: boolean;
+}
+
 function createBaseReplicateRequest(): ReplicateRequest {
   return { parts: [] };
 }
@@ -2903,6 +2917,107 @@ export const ScrubReplicasResponse = {
   },
 };
 
+function createBaseFindSourceTopicRequest(): FindSourceTopicRequest {
+  return { link: "", topic: "" };
+}
+
+export const FindSourceTopicRequest = {
+  encode(message: FindSourceTopicRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.link !== "") {
+      writer.uint32(10).string(message.link);
+    }
+    if (message.topic !== "") {
+      writer.uint32(18).string(message.topic);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): FindSourceTopicRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseFindSourceTopicRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.link = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.topic = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<FindSourceTopicRequest>): FindSourceTopicRequest {
+    return FindSourceTopicRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FindSourceTopicRequest>): FindSourceTopicRequest {
+    const message = createBaseFindSourceTopicRequest();
+    message.link = object.link ?? "";
+    message.topic = object.topic ?? "";
+    return message;
+  },
+};
+
+function createBaseFindSourceTopicResponse(): FindSourceTopicResponse {
+  return { exists: false };
+}
+
+export const FindSourceTopicResponse = {
+  encode(message: FindSourceTopicResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.exists !== false) {
+      writer.uint32(8).bool(message.exists);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): FindSourceTopicResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseFindSourceTopicResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.exists = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<FindSourceTopicResponse>): FindSourceTopicResponse {
+    return FindSourceTopicResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FindSourceTopicResponse>): FindSourceTopicResponse {
+    const message = createBaseFindSourceTopicResponse();
+    message.exists = object.exists ?? false;
+    return message;
+  },
+};
+
 /**
  * Replicates partition logs from leaders to followers. docs/protocols/replication.md explains the messages and their
  * fields.
@@ -2957,6 +3072,15 @@ export const ReplicationServiceDefinition = {
       requestType: ScrubReplicasRequest,
       requestStream: false,
       responseType: ScrubReplicasResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Asks a link's source cluster whether it has a topic. The controller calls it before it creates a state topic. */
+    findSourceTopic: {
+      name: "FindSourceTopic",
+      requestType: FindSourceTopicRequest,
+      requestStream: false,
+      responseType: FindSourceTopicResponse,
       responseStream: false,
       options: {},
     },
