@@ -68,7 +68,8 @@ export class TypeRelation {
 
   #compare(before: ts.Type, after: ts.Type, use: Use): string | undefined {
     const { checker } = this;
-    const mismatch = (): string => ` was ${checker.typeToString(before)}, and is ${checker.typeToString(after)}`;
+    const show = (type: ts.Type): string => checker.typeToString(type, undefined, ts.TypeFormatFlags.InTypeAlias);
+    const mismatch = (): string => ` was ${show(before)}, and is ${show(after)}`;
     if (before.isUnion() || after.isUnion()) return this.#unions(before, after, use, mismatch);
     if (before.isIntersection() && after.isIntersection() && before.types.length === after.types.length)
       return first(before.types, (type, index) => this.problem(type, after.types[index] ?? type, use));
