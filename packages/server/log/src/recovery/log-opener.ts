@@ -13,7 +13,7 @@ import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
 import { StoredPartitionLog } from '../stored-partition-log.js';
 import type { LogEnvironment } from '../log-parts.js';
-import { recoverFromTier } from '../tier/recover-from-tier.js';
+import { fillGapsFromTier, recoverFromTier } from '../tier/recover-from-tier.js';
 import type { LogId, LogSummary, OpenLogOptions, TopicPartition } from '../types.js';
 import { decideRecovery } from './decide-recovery.js';
 import type { RecoveryFacts } from './decide-recovery.js';
@@ -208,9 +208,17 @@ export class LogOpener {
       config.remoteStorageEnable === true
         ? await recoverFromTier(partition, { ...environment, storage }, repair(), stored !== undefined)
         : expected.localStartOffset;
-    const accept = (offset: number): Promise<void> =>
-      storage.checkpoint({ losses: [...expected.losses, { leaderEpoch: options.leaderEpoch ?? 0, offset }] });
-    const scan = await scanLog(storage, { ...repair(), localStartOffset });
+    let scan = await scanLog(storage, { ...repair(), localStartOffset });
+    const firstGap = scan.gaps[0]?.fromOffset ?? Infinity;
+    const accept = (offset: number): Promise<void> => {
+      const loss = { leaderEpoch: options.leaderEpoch ?? 0, offset: Math.min(offset, firstGap) };
+      return storage.checkpoint({ losses: [...expected.losses, loss] });
+    };
+    if (config.remoteStorageEnable === true && scan.gaps.length > 0) {
+      await accept(firstGap);
+      await fillGapsFromTier(partition, { ...environment, storage }, scan, permit);
+      scan = await scanLog(storage, { ...repair(), localStartOffset });
+    }
     if (hasDamageFrom(scan, Math.max(scan.endOffset, repair().committedTo))) await beforeLosingEnd();
     const lost = await repairLog(storage, scan, { ...repair(), localStartOffset }, permit, accept);
     // The batches that fill a gap may have the epoch of a truncated run.

@@ -309,7 +309,7 @@ export class StoredLogTier implements LogTier {
       const name = formatPartition(this.parts.log);
       throw new BarnabasError(
         'KAFKA_STORAGE_ERROR',
-        `Remote storage has no object that contains offset ${offset} of ${name}`,
+        `Remote storage has no object that contains offset ${offset} of ${name}. Restore the object, or skip the missing records with "barnabas topics delete-records".`,
       );
     }
     const next = this.#segments?.find(

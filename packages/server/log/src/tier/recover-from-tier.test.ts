@@ -3,6 +3,7 @@ import { MemoryObjects } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG } from '../index.js';
 import type { PartitionLog } from '../index.js';
 import { OFFSETS_PER_EPOCH } from '../recovery/log-losses.js';
+import { decodeKey } from '../segments/keys.js';
 import { batchOf, markerOf, ORDERS, permitFor, readAll, valuesOf, World } from '../test-support.js';
 
 const CONFIG = { ...DEFAULT_LOG_CONFIG, segmentBytes: 300, remoteStorageEnable: true, localRetentionBytes: 0 };
@@ -70,6 +71,20 @@ test('recovery keeps local records that differ from the objects', async () => {
   await upload(old);
   const values = await fill(await world.open(CONFIG), 5, 2);
   expect(await readAll(await acceptLoss())).toEqual(values);
+});
+
+test('damaged local batches are restored from their objects', async () => {
+  const log = await world.open({ ...CONFIG, localRetentionBytes: -1 });
+  const values = [...(await fill(log, 4, 1)), ...(await fill(log, 10, 2))];
+  expect(await upload(log)).toBeGreaterThan(8);
+  await world.stop();
+  const disk = world.memory.disk(world.memory.locations().find((one) => one.endsWith(ORDERS.topicId)) ?? '');
+  for (const { key } of disk?.written.range({ chunkBytes: 1 }) ?? []) {
+    const { offset = -1, kind } = decodeKey(key) ?? {};
+    if ([2, 3, 4, 7].includes(offset) && kind !== 'segmentEnd') disk?.corrupt(key, (value) => value.fill(0, 70));
+  }
+  const recovered = await acceptLoss();
+  expect([recovered.tier?.localStartOffset, await readAll(recovered)]).toEqual([0, values]);
 });
 
 test('a recovered transaction stays aborted', async () => {

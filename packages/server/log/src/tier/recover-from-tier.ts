@@ -1,16 +1,20 @@
 /**
  * Rebuilds a log from tiered storage before its loss is repaired, if the objects reach further than the local files.
  * Objects hold only batches, so each is read once to derive epochs, timestamps, producers and aborted transactions.
+ * Gaps within the local files are filled from the objects too.
  * An interrupted recovery can be repeated. Protocol: docs/protocols/partition-log.md, section 10.
  */
 import { formatPartition, partitionDataId } from '@barnabas/common';
+import type { DestructionPermit } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
 import { outcomeOf } from '../append/log-transactions.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
 import { LogDestruction } from '../log-destruction.js';
 import { LeaderEpochs, LogState } from '../log-state.js';
 import { scanLog } from '../recovery/scan-log.js';
-import type { ScanOptions } from '../recovery/scan-log.js';
+import type { LogScan, ScanOptions } from '../recovery/scan-log.js';
+import { fitCopy } from '../repair/fit-copy.js';
+import { writePatch } from '../repair/stored-ranges.js';
 import type { LogEnvironment } from '../log-parts.js';
 import type { RemoteSegments, TopicPartition } from '../types.js';
 import type { RemoteSegment } from './remote-segment.js';
@@ -30,10 +34,7 @@ export async function recoverFromTier(
   const { localStartOffset, logStartOffset = 0, maxLeaderEpoch } = options;
   if (remote === undefined) return localStartOffset;
   const partition = formatPartition(log);
-  const fail = (cause: unknown): never => {
-    const message = `Cannot recover ${partition} from tiered storage: ${toBarnabasError(cause).message}. Repair remote storage, or move a damaged object out of it, and restart the broker.`;
-    throw new BarnabasError('KAFKA_STORAGE_ERROR', message, {}, { cause });
-  };
+  const fail = failureOf(log);
   const listed = await remote.segments(log).catch(fail);
   const objects = listed.filter((one) => one.endOffset > logStartOffset && one.leaderEpoch <= maxLeaderEpoch);
   if (objects.length === 0) return localStartOffset;
@@ -69,6 +70,48 @@ export async function recoverFromTier(
   }
   logger.info('Recovered a partition log from tiered storage', { partition, from: part.logStartOffset, to: endOffset });
   return endOffset;
+}
+
+/**
+ * Copies the batches of each gap from the objects that match the log. Otherwise they would be readable only at the
+ * replicas that have removed the local segment.
+ */
+export async function fillGapsFromTier(
+  log: TopicPartition,
+  { remote, storage }: LogEnvironment,
+  scan: LogScan,
+  permit: DestructionPermit,
+): Promise<void> {
+  if (remote === undefined) return;
+  const fail = failureOf(log);
+  const epochs = new LeaderEpochs(scan.epochs);
+  const objects = (await remote.segments(log).catch(fail))
+    .filter(
+      ({ endOffset, leaderEpoch }) => endOffset <= scan.endOffset && epochs.epochAt(endOffset - 1) === leaderEpoch,
+    )
+    .sort((a, b) => b.endOffset - a.endOffset);
+  const history = { compactedTo: 0, tombstonesExpiredTo: 0, losses: [] };
+  // The scan cannot see an epoch that starts within a gap.
+  const hasEpoch = (offset: number, leaderEpoch: number): boolean => leaderEpoch >= (epochs.epochAt(offset) ?? 0);
+  for (const { fromOffset: startOffset, toOffset } of scan.gaps) {
+    for (let next = startOffset; next < toOffset; ) {
+      const fromOffset = next;
+      const object = objects.find(({ baseOffset, endOffset }) => baseOffset <= fromOffset && fromOffset < endOffset);
+      const batches = object === undefined ? [] : await remote.read(object, fromOffset, READ_BYTES).catch(fail);
+      const own = { ...history, fromOffset, toOffset, startOffset: -1, hasEpoch };
+      const patch = fitCopy(own, { ...history, batches, isSetAside: false });
+      if (patch === undefined) break;
+      await writePatch(storage, patch, permit);
+      next = patch.toOffset;
+    }
+  }
+}
+
+function failureOf(log: TopicPartition): (cause: unknown) => never {
+  return (cause) => {
+    const message = `Cannot recover ${formatPartition(log)} from tiered storage: ${toBarnabasError(cause).message}. Repair remote storage, or move a damaged object out of it, and restart the broker.`;
+    throw new BarnabasError('KAFKA_STORAGE_ERROR', message, {}, { cause });
+  };
 }
 
 /** Follows the objects up to the first gap. Where they overlap, the latest leader's upload is the log's history. */
