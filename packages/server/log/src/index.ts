@@ -15,6 +15,7 @@ export { offlineLogStores } from './directories/log-journal.js';
 export { DEFAULT_LOG_LIMITS } from './log-limits.js';
 export type { ProducedBatch, ProducerEntry } from './append/producer-states.js';
 export { recompressAhead } from './append/recompress-ahead.js';
+export { decodeKey } from './segments/keys.js';
 export type { SegmentEnd } from './segments/segment-end.js';
 export type { SegmentSummary } from './segments/segments.js';
 export { openLogDisks, openLogDisks as openLogManager } from './directories/log-disks.js';

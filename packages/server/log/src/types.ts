@@ -437,6 +437,8 @@ export type DeleteLogOptions =
       readonly isDamaged: true;
       /** The reason to destroy a damaged log that does not fit beside its replacement. If it fails, the call rejects. */
       readonly reasonIfFull?: DestructionReason;
+      /** The broker from which the log is copied. `reasonIfFull` applies only to the batches that it can return. */
+      readonly leader?: number;
     };
 
 /** All logs of one broker. They share the directory lock, the limit on open databases and the tail cache. */

@@ -21,6 +21,7 @@ export class ReplicaPeers implements RepairPeers {
   readonly nodeId: number;
   readonly timeoutMs: number;
   readonly #stopped = new AbortController();
+  readonly #callOptions = { timeoutMs: CALL_TIMEOUT_MS, signal: this.#stopped.signal };
 
   constructor(private readonly options: ReplicaPeersOptions) {
     this.timeoutMs = options.timeoutMs;
@@ -45,17 +46,23 @@ export class ReplicaPeers implements RepairPeers {
     return isr.some((id) => id !== nodeId);
   }
 
+  async offsetsOf(brokerId: number, { topicId, partition }: LogId): Promise<RepairRange | undefined> {
+    const { clusterId, topics } = this.options.image();
+    const { leaderEpoch = 0 } = topics.partition(topicId, partition) ?? {};
+    const request = { clusterId, brokerId, partitions: [{ topicId, partition, leaderEpoch }] };
+    const response = await this.#clientOf(brokerId)?.inspectLogs(request, this.#callOptions);
+    const { condition, summary } = response?.logs[0] ?? {};
+    if (condition !== internal.LogCondition.ONLINE || summary === undefined) return undefined;
+    return { fromOffset: summary.logStartOffset, toOffset: summary.logEndOffset };
+  }
+
   async read(brokerId: number, { topicId, partition }: LogId, range: RepairRange): Promise<RangeCopy | undefined> {
-    const { nodeId, image, connector, interBrokerListener, readLocal } = this.options;
-    const { clusterId, brokers } = image();
+    const { nodeId, image, readLocal } = this.options;
+    const { clusterId } = image();
     const request = { clusterId, topicId, partition, fromOffset: range.fromOffset, toOffset: range.toOffset };
     if (brokerId === nodeId) return (await readLocal(request)).copy;
-    const broker = brokers.get(brokerId);
-    const endpoint = broker && nodeEndpointOf(broker, interBrokerListener);
-    if (endpoint === undefined) return undefined;
-    const client = connector.channel(formatAddress(endpoint)).client(internal.ReplicationServiceDefinition);
     try {
-      return (await client.readRange(request, { timeoutMs: CALL_TIMEOUT_MS, signal: this.#stopped.signal })).copy;
+      return (await this.#clientOf(brokerId)?.readRange(request, this.#callOptions))?.copy;
     } catch (error) {
       // An earlier release can only replicate the whole log.
       if (toBarnabasError(error).errorName === 'UNSUPPORTED_VERSION') return undefined;
@@ -66,5 +73,12 @@ export class ReplicaPeers implements RepairPeers {
   /** Ends the repairs that are waiting for other brokers. */
   stop(): void {
     this.#stopped.abort();
+  }
+
+  #clientOf(brokerId: number) {
+    const { image, connector, interBrokerListener } = this.options;
+    const broker = image().brokers.get(brokerId);
+    const endpoint = broker && nodeEndpointOf(broker, interBrokerListener);
+    return endpoint && connector.channel(formatAddress(endpoint)).client(internal.ReplicationServiceDefinition);
   }
 }

@@ -1,5 +1,6 @@
 /**
  * ReplicationService/InspectLogs: tells the controller what this broker's logs hold, before an unclean election.
+ * A follower asks too, before it removes a damaged log without keeping a copy.
  *
  * Reading a damaged log can take longer than a call may. The work then continues, and a later call gets the result.
  * Errors: INCONSISTENT_CLUSTER_ID, INVALID_REQUEST (another broker's id).

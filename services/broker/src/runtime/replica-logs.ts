@@ -271,7 +271,11 @@ export class ReplicaLogs {
   /** Moves a corrupt log aside, so that the replica can be copied from its leader. */
   replace(partition: ReplicaPartition): void {
     const { strays, logger } = this.options;
-    const options = { isDamaged: true, reasonIfFull: strays.reasonToRefetch(partition) } as const;
+    const options = {
+      isDamaged: true,
+      reasonIfFull: strays.reasonToRefetch(partition),
+      leader: partition.leader,
+    } as const;
     const remove = (logs: LogManager): Promise<void> =>
       logs.deleteLog(partition.topicId, partition.partition, options).catch((thrown: unknown) => {
         const error = toBarnabasError(thrown);

@@ -1,7 +1,9 @@
 import type { DestructionReason } from '@barnabas/common';
-import { BatchBuilder } from '@barnabas/protocol';
+import { BatchBuilder, emptyBatch } from '@barnabas/protocol';
 import { KeyMap } from '../compaction/key-map.js';
 import { dumpLog } from '../recovery/dump-log.js';
+import type { RangeCopy, RepairPeers } from '../repair/types.js';
+import { decodeKey } from '../segments/keys.js';
 import { batchOf, ORDERS, TOPIC_ID, valuesOf, World } from '../test-support.js';
 import type { PartitionLog } from '../types.js';
 
@@ -18,7 +20,7 @@ async function logWith(values: readonly string[]): Promise<PartitionLog> {
   return log;
 }
 
-const replace = async (options: { reasonIfFull?: DestructionReason } = {}) =>
+const replace = async (options: { reasonIfFull?: DestructionReason; leader?: number } = {}) =>
   (await world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true, ...options });
 
 /** The kind and the values of each copy. */
@@ -80,11 +82,72 @@ test('a damaged log that is older than an unclean election is kept whole', async
   expect(await copies()).toEqual(['damaged: abc']);
 });
 
-test('a damaged log that does not fit twice is removed only if another replica has its records', async () => {
-  await logWith([...'abc']);
-  Object.assign(world.memory, { diskNow: () => ({ totalBytes: 1e9, usableBytes: 1e6 }) });
-  await expect(replace()).rejects.toThrow('stays offline, because the disk has no space for a second copy');
-  expect((await world.open()).logEndOffset).toBe(3);
-  await replace({ reasonIfFull: { kind: 'held-elsewhere', copies: [{ holder: 'broker 2', id: `${TOPIC_ID}/3` }] } });
-  expect(world.memory.locations().filter((location) => location.includes(TOPIC_ID))).toEqual([]);
+describe('a damaged log that does not fit twice', () => {
+  const reasonIfFull = { kind: 'held-elsewhere', copies: [{ holder: 'broker 2', id: `${TOPIC_ID}/3` }] } as const;
+  const options = { reasonIfFull, leader: 2 };
+
+  /** The leader has one batch for each character: `?` cannot be read, `_` is deleted, and `-` is empty. */
+  async function start(leader: string | undefined, history: Partial<RangeCopy> = {}) {
+    const batchAt = (offset: number, value = ''): Buffer => {
+      const batch = value === '-' ? emptyBatch(batchOf([value])) : batchOf([value]);
+      batch.writeBigInt64BE(BigInt(offset), 0);
+      batch.writeInt32BE(0, 12);
+      return batch;
+    };
+    const peers: RepairPeers = {
+      nodeId: 1,
+      timeoutMs: 0,
+      maySalvage: () => true,
+      sourcesOf: () => [],
+      isReplaceable: () => true,
+      offsetsOf: async () =>
+        leader === undefined ? undefined : { fromOffset: leader.lastIndexOf('_') + 1, toOffset: leader.length },
+      read: async (_id, _log, { fromOffset }) => {
+        if (leader?.[fromOffset] === '?') return undefined;
+        const batches = [batchAt(fromOffset, leader?.[fromOffset])];
+        return { batches, isSetAside: false, compactedTo: 0, tombstonesExpiredTo: 0, losses: [], ...history };
+      },
+    };
+    world = new World({ peers });
+    await logWith([...'abc']);
+    // One batch fits beside the reserve.
+    Object.assign(world.memory, { diskNow: () => ({ totalBytes: 1e6, usableBytes: 100_100 }) });
+  }
+
+  const liveLogs = () => world.memory.locations().filter((location) => location.endsWith(TOPIC_ID));
+
+  test.each([
+    ['has all records', 'abcd', {}, []],
+    ['has deleted some', '__c', {}, []],
+    ['has compacted one', 'a-c', { compactedTo: 2 }, []],
+    ['has lost one', 'a-c', { losses: [{ leaderEpoch: 1, offset: 1 }] }, ['aside: b']],
+    ['has replaced one', 'axc', {}, ['aside: b']],
+    ['ends earlier', 'ab', {}, ['aside: c']],
+  ])('is reduced to what only it has if the leader %s', async (_, leader, history, expected) => {
+    await start(leader, history);
+    await replace(options);
+    expect([liveLogs(), await copies()]).toEqual([[], expected]);
+  });
+
+  test('is compared beyond its damage', async () => {
+    await start('ab');
+    const disk = world.memory.disk(liveLogs()[0] ?? '');
+    const entry = disk?.written.range({ chunkBytes: 1 }).find(({ key }) => decodeKey(key)?.offset === 1);
+    disk?.corrupt(entry?.key ?? Buffer.alloc(0), (value) => value.fill(7, value.length - 2));
+    await replace(options);
+    expect(await copies()).toEqual(['aside: c']);
+  });
+
+  test.each([
+    ['the metadata shows no other copy', 'abc', {}, 'no other copy is known'],
+    ['the leader has no usable log', undefined, options, 'broker 2 does not report a usable log'],
+    ['the leader has unnoticed damage', 'a?c', options, 'broker 2 cannot read offset 1'],
+    ['the leader has lost its disk since the metadata was written', '', options, 'would fill the disk'],
+  ])('stays if %s', async (_, leader, given, message) => {
+    await start(leader);
+    await expect(replace(given)).rejects.toThrow(
+      new RegExp(`stays offline, because the disk has no space.*${message}`),
+    );
+    expect([(await world.open()).logEndOffset, await copies()]).toEqual([3, []]);
+  });
 });

@@ -3,7 +3,16 @@
  * assigns to this broker. It is kept for longer, and restored if its partition is assigned here again. A damaged
  * log is kept until the replica that replaces it is known to have its records. No copy outlives its topic.
  */
-import { ConcurrencyLimit, DISPOSABLE, expiryNow, formatPartition, partitionDataId } from '@barnabas/common';
+import {
+  ConcurrencyLimit,
+  DISPOSABLE,
+  InvariantError,
+  decideDestruction,
+  expiryNow,
+  formatPartition,
+  messageOf,
+  partitionDataId,
+} from '@barnabas/common';
 import type {
   DestructionDecision,
   DestructionPermit,
@@ -33,6 +42,7 @@ import {
   parseDirectoryName,
   strayName,
 } from './log-directory.js';
+import { unheldBatches } from './unheld-batches.js';
 
 export interface StrayLog extends LogId {
   readonly location: string;
@@ -93,7 +103,7 @@ export class DeletedLogs {
     }
     const isDamaged = 'isDamaged' in options && stored !== undefined;
     const given = 'permit' in options ? options.permit : undefined;
-    const permit = isDamaged ? await this.#permitIfFull(stored, options.reasonIfFull) : given;
+    const permit = isDamaged ? await this.#permitIfFull(stored, options) : given;
     await files.destroyKeyIndex(log);
     if (isDamaged && permit === undefined) await this.#keepJournaled(stored);
     if (!isStray) {
@@ -117,28 +127,52 @@ export class DeletedLogs {
   /** Undefined if a damaged log fits beside its replacement. Throws if it does not, and may be the last copy. */
   async #permitIfFull(
     log: StoredLog,
-    reasonIfFull: DestructionReason | undefined,
+    { reasonIfFull, leader = -1 }: Extract<DeleteLogOptions, { isDamaged: true }>,
   ): Promise<DestructionPermit | undefined> {
     const bytes = await this.files.stores.sizeOf(log.directory).catch(() => 0);
     for (const name of this.#refetching.keys()) if (!this.setAside.kept.has(name)) this.#refetching.delete(name);
     const pending = [...this.#refetching.values()].reduce((sum, size) => sum + size, 0);
     if (this.setAside.fits(bytes, bytes + pending)) return undefined;
     const reason = reasonIfFull ?? { kind: 'unknown', detail: 'no other copy is known' };
-    const decision = this.rule.decide(destructionTarget('replica', log), reason);
+    const target = destructionTarget('replica', log);
     const partition = formatPartition(log);
-    if (decision.verdict === 'set-aside') {
+    const stayOffline = (objection: string): never => {
       throw new BarnabasError(
         'KAFKA_STORAGE_ERROR',
-        `The damaged log of ${partition} stays offline, because the disk has no space for a second copy of ${bytes} bytes, and ${decision.objection}. Free disk space, or reassign the replica to another broker.`,
+        `The damaged log of ${partition} stays offline, because the disk has no space for a second copy of ${bytes} bytes, and ${objection}. Free disk space, or reassign the replica to another broker.`,
         { kind: 'no-space' },
       );
-    }
+    };
+    const byMetadata = decideDestruction(target, reason);
+    if (byMetadata.verdict === 'set-aside') return stayOffline(byMetadata.objection);
+    const holder = await this.#setAsideUnheld(log, leader).catch((error: unknown) => {
+      if (error instanceof InvariantError) throw error;
+      return stayOffline(`its records are not known to be safe elsewhere: ${messageOf(error)}`);
+    });
+    const decision = this.rule.decide(target, { kind: 'held-elsewhere', copies: [{ holder, id: target.id }] });
+    if (decision.verdict === 'set-aside') return stayOffline(decision.objection);
     this.files.options.logger.warn('Removing a damaged log without keeping a copy, because the disk is too small', {
       partition,
       bytes,
       action: 'none; other replicas have its records, and it is fetched again',
     });
     return decision;
+  }
+
+  /** Copies the batches that the leader lacks. Returns the description of what then holds all records. */
+  async #setAsideUnheld(log: StoredLog, leader: number): Promise<string> {
+    const unheld = unheldBatches(this.files, log, leader);
+    const first = await unheld.next();
+    if (first.done === true) return `broker ${leader}`;
+    const chunks = async function* (): AsyncGenerator<readonly Buffer[], void> {
+      yield first.value;
+      yield* unheld;
+    };
+    const location = await this.setAside.write(log, chunks()).finally(() => unheld.return());
+    const detail = 'a damaged log had records that its leader lacks';
+    const decision = this.rule.decide(destructionTarget('records', log), { kind: 'unknown', detail });
+    if (decision.verdict === 'set-aside') this.rule.reportSetAside(decision, location);
+    return `${location} together with broker ${leader}`;
   }
 
   /** Moves this directory's copy of a log aside if it has no entries, and returns whether it did. */

@@ -126,6 +126,7 @@ describe.each([
       timeoutMs: 60_000,
       sourcesOf: () => [2],
       isReplaceable: () => true,
+      offsetsOf: async () => undefined,
       read: async (_id, log, range) =>
         (await peer.manager()).repairableDisks[0]?.readIntact({ topic: 'orders', ...log }, range),
     };

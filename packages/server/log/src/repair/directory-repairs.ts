@@ -25,6 +25,7 @@ const NO_PEERS: RepairPeers = {
   timeoutMs: 0,
   sourcesOf: () => [],
   isReplaceable: () => false,
+  offsetsOf: async () => undefined,
   read: async () => undefined,
 };
 /** Damage that keeps returning is not one that reopening repairs, so the log is then copied as a whole. */

@@ -44,6 +44,7 @@ class Replica {
       timeoutMs: TIMEOUT_MS,
       sourcesOf: () => [...all.keys()].filter((id) => all[id] !== this),
       isReplaceable: () => this.isReplaceable,
+      offsetsOf: async () => undefined,
       read: async (id, _log, range) => {
         const { isReachable, world } = present(all[id], 'a replica');
         if (!isReachable) throw new Error('connection refused');

@@ -43,6 +43,8 @@ export interface RepairPeers {
   sourcesOf(log: LogId): readonly number[];
   /** Whether another in-sync replica could replace the whole log. */
   isReplaceable(log: LogId): boolean;
+  /** The offsets of another broker's log. Undefined unless that log is online and has no known damage. */
+  offsetsOf(brokerId: number, log: LogId): Promise<RepairRange | undefined>;
   /** Returns undefined if the broker cannot supply the range, and rejects if it should be asked again. */
   read(brokerId: number, log: LogId, range: RepairRange): Promise<RangeCopy | undefined>;
 }

@@ -3043,8 +3043,8 @@ export const ReplicationServiceDefinition = {
       options: {},
     },
     /**
-     * Describes this broker's logs of partitions that have no usable leader, for an unclean election (KIP-966). It repairs
-     * nothing. Errors: INCONSISTENT_CLUSTER_ID, INVALID_REQUEST and BROKER_NOT_AVAILABLE, as for Replicate.
+     * Describes this broker's logs, for an unclean election (KIP-966) or for a follower that must remove a damaged log. It
+     * repairs nothing. Errors: INCONSISTENT_CLUSTER_ID, INVALID_REQUEST and BROKER_NOT_AVAILABLE, as for Replicate.
      */
     inspectLogs: {
       name: "InspectLogs",
