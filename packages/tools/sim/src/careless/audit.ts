@@ -1,19 +1,21 @@
 /**
  * Reads every replica through its broker, once the cluster is repaired.
  *
- *   audit      the replicas of a partition have the same records
+ *   audit      the replicas of a partition have the same records, apart from those that may be compacted
  *   readable   they have every acknowledged record whose loss no command has named
  */
 import type { PartitionLog } from '@barnabas/log';
-import { BarnabasError, decodeRecords } from '@barnabas/protocol';
-import { tagIn } from '../cluster/truth/replica-log.js';
+import { isInternalTopic } from '@barnabas/metadata';
+import { BarnabasError } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';
-import { recordKey } from './census.js';
+import { recordKey, tagsOf } from './census.js';
+import { describeRecord } from './ledger.js';
 import type { CarelessWorld } from './world.js';
 
 export async function audit({ image, brokers, ledger, counters }: CarelessWorld): Promise<void> {
   const found = new Set<string>();
   for (const { id, name, partitions } of image?.topics.values() ?? []) {
+    if (isInternalTopic(name)) continue;
     for (const [partition, { replicas }] of partitions.entries()) {
       const logs = replicas.flatMap((brokerId) => brokers[brokerId - 1]?.logs?.log(id, partition) ?? []);
       // The final write has opened every log, so this one has failed since, and is repaired before the next audit.
@@ -22,7 +24,9 @@ export async function audit({ image, brokers, ledger, counters }: CarelessWorld)
       const startOffset = Math.max(...logs.map((log) => log.logStartOffset));
       const [first = [], ...others] = await Promise.all(logs.map((log) => readKeys(log, startOffset)));
       for (const other of others) {
-        const record = [...first, ...other].find((key) => first.includes(key) !== other.includes(key));
+        const record = [...first, ...other].find(
+          (key) => first.includes(key) !== other.includes(key) && ledger.appended.get(key)?.isCompacted !== true,
+        );
         if (record !== undefined) throw new Violation('audit', 'two replicas differ', { name, partition, record });
       }
       for (const key of first) found.add(key);
@@ -30,7 +34,7 @@ export async function audit({ image, brokers, ledger, counters }: CarelessWorld)
   }
   for (const record of ledger.readable()) {
     if (!found.has(record.key))
-      throw new Violation('readable', 'a record cannot be read, and no command named its loss', { ...record });
+      throw new Violation('readable', 'a record cannot be read, and no command named its loss', describeRecord(record));
     counters.count('records read back');
   }
   counters.count('records with a named loss', ledger.kept().length - ledger.readable().length);
@@ -43,10 +47,8 @@ async function readKeys(log: PartitionLog, startOffset: number): Promise<string[
   for (let offset = startOffset; offset < request.maxOffset; ) {
     const { batches, nextOffset } = await log.read({ ...request, offset });
     if (nextOffset === offset) throw new Violation('audit', 'a log cannot be read to its end', { offset });
-    for (const record of batches.flatMap((batch) => decodeRecords(batch))) {
-      if (record.value !== null && record.offset >= startOffset)
-        keys.push(recordKey(tagIn(record.value), record.offset));
-    }
+    for (const record of batches.flatMap((batch) => tagsOf(batch)))
+      if (record.offset >= startOffset) keys.push(recordKey(record.tag, record.offset));
     offset = nextOffset;
   }
   return keys;

@@ -1,6 +1,7 @@
 /** Finds the intact records on a broker's disk as `barnabas log dump` does, without asking the broker. */
 import { CHECKPOINTS, dumpLog, partitionOfDirectory } from '@barnabas/log';
-import { decodeRecords } from '@barnabas/protocol';
+import { isInternalTopic } from '@barnabas/metadata';
+import { decodeRecords, readBatchHeader } from '@barnabas/protocol';
 import { StoreError, ValueFileStores, withJournal } from '@barnabas/store';
 import type { MemoryStoreFactory } from '@barnabas/store';
 import { tagIn } from '../cluster/truth/replica-log.js';
@@ -13,11 +14,24 @@ export interface DiskContents {
   readonly all: ReadonlySet<string>;
 }
 
+/** In a census, the id of the bucket of tiered storage. */
+export const BUCKET = 0;
+
 /** By broker id. */
 export type Census = ReadonlyMap<number, DiskContents>;
 
 export function recordKey(tag: string, offset: number): string {
   return `${tag}@${offset}`;
+}
+
+/** The records of a batch. Markers and the records of coordinators have no tag, so their checksum stands in for it. */
+export function tagsOf(batch: Buffer, topic = ''): { tag: string; offset: number; messageKey: string | undefined }[] {
+  const { isControl, crc } = readBatchHeader(batch);
+  return decodeRecords(batch).map(({ key, value, offset }) =>
+    isControl || value === null || isInternalTopic(topic)
+      ? { tag: `#${crc}`, offset, messageKey: undefined }
+      : { tag: tagIn(value), offset, messageKey: key?.toString() },
+  );
 }
 
 export function isLiveLog(location: string): boolean {
@@ -33,10 +47,11 @@ export async function readDisk(files: MemoryStoreFactory): Promise<DiskContents>
   for (const location of snapshot.locations()) {
     if (location.endsWith(`/${CHECKPOINTS}`) || location.endsWith('.deleted')) continue;
     const sets = isLiveLog(location) ? [live, all] : [all];
+    const topic = partitionOfDirectory(location)?.topic;
     try {
       for await (const entry of dumpLog(location, { factory })) {
-        for (const { value, offset } of entry.kind === 'batch' ? decodeRecords(entry.bytes) : []) {
-          if (value !== null) for (const set of sets) set.add(recordKey(tagIn(value), offset));
+        for (const { tag, offset } of entry.kind === 'batch' ? tagsOf(entry.bytes, topic) : []) {
+          for (const set of sets) set.add(recordKey(tag, offset));
         }
       }
     } catch (error) {

@@ -41,7 +41,10 @@ test('the broker that a reason names must hold the record', () => {
   const keys = new Set(['writer/0@0']);
   const census = new Map([1, 2].map((id) => [id, { live: keys, all: keys }] as const));
   const check = (holder: string) => () => {
-    const permit = { reason: { kind: 'held-elsewhere', copies: [{ holder }] } } as unknown as DestructionPermit;
+    const permit = {
+      target: {},
+      reason: { kind: 'held-elsewhere', copies: [{ holder }] },
+    } as unknown as DestructionPermit;
     checkReason(census, 1, permit, ledgerWithRecord().kept(), new Map());
   };
   expect(check('broker 2')).not.toThrow();
@@ -58,5 +61,5 @@ test.each([
     return { logs: { log: () => ({ logStartOffset: 0, logEndOffset: 1, read }) } };
   });
   const image = { topics: [{ id: 'id', name: 'orders', partitions: [{ replicas: [1, 2] }] }] };
-  await expect(audit({ image, brokers } as unknown as CarelessWorld)).rejects.toThrow(message);
+  await expect(audit({ image, brokers, ledger: new Ledger() } as unknown as CarelessWorld)).rejects.toThrow(message);
 });

@@ -1,20 +1,23 @@
 /**
  * Compares the ledger with the contents of the disks.
  *
- *   last-copy            an acknowledged record is on some disk, unless a user deleted it or a disk fault destroyed it
+ *   last-copy            an acknowledged record is on some disk or in the bucket, unless a user deleted it, a later
+ *                        value of its key replaced it, or a disk fault destroyed it
  *   least-loss           no replica that an unclean election has inspected has the new leader's records and more
  *   destruction-reason   the reason that a broker gives for destroying acknowledged records is true
  */
 import { partitionDataId } from '@barnabas/common';
 import type { DestructionPermit } from '@barnabas/common';
 import { Violation } from '../kernel/violation.js';
-import { holdersOf } from './census.js';
+import { BUCKET, holdersOf } from './census.js';
 import type { Census } from './census.js';
+import { describeRecord } from './ledger.js';
 import type { LedgerRecord } from './ledger.js';
 
 export function checkLastCopies(census: Census, kept: readonly LedgerRecord[]): void {
   const lost = kept.find(({ key }) => holdersOf(census, key).length === 0);
-  if (lost !== undefined) throw new Violation('last-copy', 'an acknowledged record is on no disk', { ...lost });
+  if (lost !== undefined)
+    throw new Violation('last-copy', 'an acknowledged record is on no disk', describeRecord(lost));
 }
 
 /**
@@ -28,12 +31,17 @@ export function checkLeastLoss(
   inspected: readonly number[],
   destroyed: readonly LedgerRecord[],
 ): void {
-  const has = (id: number, { key }: LedgerRecord): boolean => census.get(id)?.live.has(key) === true;
+  const has = (id: number, { key }: LedgerRecord): boolean =>
+    [id, BUCKET].some((holder) => census.get(holder)?.live.has(key) === true);
   for (const other of inspected) {
     const lost = records.find((record) => has(other, record) && !has(leader, record));
     if (lost === undefined || [...records, ...destroyed].some((record) => has(leader, record) && !has(other, record)))
       continue;
-    throw new Violation('least-loss', 'another replica would have lost fewer records', { leader, other, ...lost });
+    throw new Violation('least-loss', 'another replica would have lost fewer records', {
+      leader,
+      other,
+      ...describeRecord(lost),
+    });
   }
 }
 
@@ -44,8 +52,8 @@ export function isCoveredBy({ target }: DestructionPermit, record: LedgerRecord)
 }
 
 /**
- * `covered` are acknowledged records within the permit. No user has deleted them, and none expires or is compacted
- * during a run, so only another copy can justify their destruction.
+ * `covered` are acknowledged records within the permit. No user has deleted them, and none expires during a run,
+ * and the reason is not compaction, so only another copy can justify their destruction.
  */
 export function checkReason(
   census: Census,
@@ -55,14 +63,17 @@ export function checkReason(
   damagedOn: ReadonlyMap<string, readonly number[]>,
 ): void {
   const holders = reason.kind === 'held-elsewhere' ? reason.copies.map(({ holder }) => holder) : [];
-  const namesBrokers = holders.some((holder) => holder.startsWith('broker '));
+  const isUnnamed = !holders.some((holder) => holder.startsWith('broker ') || holder === 'tiered storage');
+  // Every replica has the tiered records.
+  const isHolder = (id: number): boolean => isUnnamed || id === BUCKET || holders.includes(`broker ${id}`);
+  const owner = target.kind === 'tiered-objects' ? BUCKET : brokerId;
   for (const record of covered) {
-    if (census.get(brokerId)?.live.has(record.key) !== true) continue;
+    if (census.get(owner)?.live.has(record.key) !== true) continue;
     // The holder had the record until a disk fault. `last-copy` still fails if this copy is not kept.
     if (damagedOn.get(record.key)?.some((id) => holders.includes(`broker ${id}`)) === true) continue;
     const needsOtherCopy = reason.kind === 'held-elsewhere' || (reason.kind === 'never-committed' && record.isRetry);
-    const others = holdersOf(census, record.key).filter((id) => id !== brokerId);
-    if (needsOtherCopy && others.some((id) => !namesBrokers || holders.includes(`broker ${id}`))) continue;
+    const others = holdersOf(census, record.key).filter((id) => id !== owner);
+    if (needsOtherCopy && others.some(isHolder)) continue;
     throw new Violation('destruction-reason', `the reason "${reason.kind}" is not true of an acknowledged record`, {
       brokerId,
       record: record.key,

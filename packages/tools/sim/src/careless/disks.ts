@@ -1,6 +1,8 @@
 /** Wipes, rolls back and corrupts disks, whether or not the cluster can tolerate it. */
+import { decodeKey } from '@barnabas/log';
 import type { RoleNode } from '../cluster/nodes/role-node.js';
 import { isLiveLog } from './census.js';
+import type { LedgerRecord } from './ledger.js';
 import { ProductionBroker } from './nodes.js';
 import type { CarelessWorld } from './world.js';
 
@@ -15,12 +17,12 @@ export function rollBack(world: CarelessWorld, node: RoleNode): void {
   world.scheduleFault(world.rng.between(500, 20_000), 'rollback', () => replace(world, node, 'rolled back', restore));
 }
 
-/** Flips a bit in the last byte of a stored entry, which a checksum covers. */
-export function corrupt(world: CarelessWorld, broker: ProductionBroker): void {
+/** Flips a bit in the last byte of a stored entry, which a checksum covers. `name` is part of the log's location. */
+export function corrupt(world: CarelessWorld, broker: ProductionBroker, name = '', isLast = false): void {
   const { files } = broker.disk;
   const entries = files
     .locations()
-    .filter(isLiveLog)
+    .filter((location) => isLiveLog(location) && location.includes(name))
     .flatMap(
       (location) =>
         files
@@ -29,10 +31,15 @@ export function corrupt(world: CarelessWorld, broker: ProductionBroker): void {
           .map(({ key }) => ({ location, key })) ?? [],
     );
   if (entries.length === 0) return;
-  const { location, key } = world.rng.pick(entries);
+  const { location, key } = world.rng.pick(isLast ? entries.slice(-2) : entries);
   world.note('logs corrupted', `${broker.name} ${location} ${key.toString('hex')}`);
-  world.damage(broker, () =>
-    files.disk(location)?.corrupt(key, (value) => value.fill((value.at(-1) ?? 0) ^ 1, value.length - 1)),
+  const { offset, kind } = decodeKey(key) ?? {};
+  const corrupts = ({ topicId, partition, batchOffset }: LedgerRecord): boolean =>
+    kind !== 'segmentEnd' && batchOffset === offset && location.endsWith(`-${partition}.${topicId}`);
+  world.damage(
+    broker,
+    () => files.disk(location)?.corrupt(key, (value) => value.fill((value.at(-1) ?? 0) ^ 1, value.length - 1)),
+    { corrupts },
   );
 }
 
@@ -45,5 +52,5 @@ function replace(world: CarelessWorld, node: RoleNode, how: 'wiped' | 'rolled ba
   node.disk.wasRestored ||= how === 'rolled back';
   if (!(node instanceof ProductionBroker)) return replaceDisk();
   if (how === 'wiped') node.rollbacks.onWiped();
-  world.damage(node, replaceDisk, how === 'rolled back');
+  world.damage(node, replaceDisk, { isRollback: how === 'rolled back' });
 }

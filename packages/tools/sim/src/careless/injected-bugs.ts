@@ -4,13 +4,17 @@ import { requestedBelow } from '@barnabas/log';
 import { emptyImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
+import type { MemoryObjects, ObjectStore } from '@barnabas/store';
 import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import { withOverrides } from '../kernel/overrides.js';
-import type { Action } from './plan.js';
+import type { Action, Feature } from './plan.js';
 
 export interface CarelessBug extends ClusterBug {
   /** The operator does nothing else. */
   readonly actions?: readonly Action[];
+  /** The run has exactly these. Default: none, if there are `actions`. */
+  readonly features?: readonly Feature[];
+  bucket?(objects: MemoryObjects): ObjectStore;
   recoveryOptions?(options: RecoveryPlanOptions): RecoveryPlanOptions;
   /** The metadata that a recovery writes. */
   recoveredImage?(plan: RecoveryPlan): MetadataImage;

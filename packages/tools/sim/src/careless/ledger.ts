@@ -10,10 +10,10 @@
 import type { ElectionLoss } from '@barnabas/client';
 import { partitionDataId } from '@barnabas/common';
 import type { TopicPartition } from '@barnabas/log';
-import { decodeRecords, splitBatches } from '@barnabas/protocol';
-import { tagIn } from '../cluster/truth/replica-log.js';
+import { TRANSACTION_STATE_TOPIC, splitBatches } from '@barnabas/protocol';
+import type { TransactionAttempt } from '../cluster/clients/transactional-writer.js';
 import { Violation } from '../kernel/violation.js';
-import { recordKey } from './census.js';
+import { recordKey, tagsOf } from './census.js';
 
 export interface Append extends TopicPartition {
   readonly brokerId: number;
@@ -23,10 +23,18 @@ export interface Append extends TopicPartition {
 
 export interface LedgerRecord extends Append {
   readonly key: string;
+  readonly tag: string;
+  /** The key by which it is compacted. */
+  readonly messageKey: string | undefined;
+  readonly batchOffset: number;
+  readonly producerId: number;
+  readonly isMarker: boolean;
   /** A retry has appended it at the same offset again, so a copy may be the uncommitted first attempt. */
   readonly isRetry: boolean;
   /** A disk fault has removed its last copy. */
   isDestroyed: boolean;
+  /** A compaction was entitled to remove it. */
+  isCompacted: boolean;
 }
 
 export class Ledger {
@@ -34,7 +42,10 @@ export class Ledger {
   readonly appended = new Map<string, LedgerRecord>();
   /** By `recordKey`: the brokers from which a disk fault has removed the record. */
   readonly damagedOn = new Map<string, readonly number[]>();
+  /** By tag. */
+  readonly transactions = new Map<string, TransactionAttempt>();
   readonly #acknowledged: LedgerRecord[] = [];
+  readonly #lastValues = new Set<LedgerRecord>();
   readonly #latestOffsets = new Map<string, number>();
   readonly #owners = new Map<string, string>();
   readonly #deletions: ((record: LedgerRecord) => boolean)[] = [];
@@ -44,18 +55,26 @@ export class Ledger {
   onAppended(append: Append, batches: Buffer): void {
     let { offset } = append;
     for (const { header, bytes } of splitBatches(batches)) {
-      for (const { value } of decodeRecords(bytes)) {
-        const tag = tagIn(value ?? Buffer.alloc(0));
+      const batchOffset = offset;
+      const { producerId, isControl: isMarker } = header;
+      for (const { tag, messageKey } of tagsOf(bytes, append.topic)) {
         const key = recordKey(tag, offset);
         this.#latestOffsets.set(tag, offset);
         this.appended.set(key, {
           ...append,
           offset: offset++,
           key,
+          tag,
+          messageKey,
+          batchOffset,
+          producerId,
+          isMarker,
+          isCompacted: false,
           isRetry: this.appended.has(key),
           isDestroyed: false,
         });
-        this.#claim('producer-id-reuse', `producer id ${header.producerId}`, tag.slice(0, tag.indexOf('/')));
+        if (tag.includes('/'))
+          this.#claim('producer-id-reuse', `producer id ${producerId}`, tag.slice(0, tag.indexOf('/')));
       }
     }
     this.#claim('epoch-reuse', `epoch ${append.leaderEpoch} of ${describe(append)}`, `broker ${append.brokerId}`);
@@ -101,13 +120,29 @@ export class Ledger {
     this.#reusable.push((other) => other === record);
   }
 
+  /**
+   * A broker compacts `records`, which are all that its log has below some committed offset. Only the last value of each
+   * key must survive, but that even if its acknowledgement never arrived.
+   */
+  onCompaction(records: readonly LedgerRecord[]): void {
+    for (const record of records) {
+      const last = records.findLast(
+        (one) => one.messageKey === record.messageKey && this.transactions.get(one.tag)?.outcome !== 'aborted',
+      );
+      if (record.isMarker || record !== last || !this.#isSurelyVisible(record)) record.isCompacted = true;
+      else if (!this.#acknowledged.includes(record)) this.#lastValues.add(record);
+    }
+  }
+
   onLossNamed(covers: (record: LedgerRecord) => boolean): void {
     this.#namedLosses.push(covers);
   }
 
   /** The acknowledged records that must be on some disk. */
   kept(): LedgerRecord[] {
-    return this.#acknowledged.filter((record) => !record.isDestroyed && !this.#deletions.some((is) => is(record)));
+    return [...this.#acknowledged, ...this.#lastValues].filter(
+      (record) => !record.isDestroyed && !record.isCompacted && !this.#deletions.some((is) => is(record)),
+    );
   }
 
   /** The acknowledged records whose last copy a disk fault has removed. */
@@ -117,7 +152,35 @@ export class Ledger {
 
   /** The acknowledged records that consumers must be able to read. */
   readable(): LedgerRecord[] {
-    return this.kept().filter((record) => !this.#namedLosses.some((covers) => covers(record)));
+    return this.kept().filter((record) => !this.#isNamed(record));
+  }
+
+  /** Those that read_committed consumers must receive. */
+  visible(): LedgerRecord[] {
+    return this.readable().filter((record) => this.#isSurelyVisible(record));
+  }
+
+  hasLostTransactionState(): boolean {
+    return [...this.appended.values()].some((one) => one.topic === TRANSACTION_STATE_TOPIC && this.#isNamed(one));
+  }
+
+  /** A committed transaction may be aborted in a partition if a named loss includes its marker or its coordinator's log. */
+  #isSurelyVisible(record: LedgerRecord): boolean {
+    const transaction = this.transactions.get(record.tag);
+    if (transaction === undefined) return true;
+    if (transaction.outcome !== 'committed') return false;
+    const later = [...this.appended.values()].filter(
+      (one) =>
+        one.isMarker &&
+        one.producerId === record.producerId &&
+        describe(one) === describe(record) &&
+        one.offset > record.offset,
+    );
+    return !later.slice(0, 1).some((marker) => this.#isNamed(marker)) && !this.hasLostTransactionState();
+  }
+
+  #isNamed(record: LedgerRecord): boolean {
+    return this.#namedLosses.some((covers) => covers(record));
   }
 
   #claim(check: string, what: string, second: string): void {
@@ -125,6 +188,17 @@ export class Ledger {
     this.#owners.set(what, second);
     if (first !== second) throw new Violation(check, `${what} was assigned twice`, { first, second });
   }
+}
+
+/** The facts of a violation. */
+export function describeRecord({
+  key,
+  topic,
+  partition,
+  brokerId,
+  leaderEpoch,
+}: LedgerRecord): Record<string, string | number> {
+  return { key, topic, partition, brokerId, leaderEpoch };
 }
 
 function describe({ topic, partition, topicId }: TopicPartition): string {

@@ -10,6 +10,7 @@ import { ControllerNode } from '../cluster/nodes/controller-node.js';
 import { withOverrides } from '../kernel/overrides.js';
 import type { Append } from './ledger.js';
 import { RecentRollbacks } from './recent-rollbacks.js';
+import { checkingReserve } from './small-disks.js';
 
 export class ProductionBroker extends BrokerNode {
   readonly rollbacks = new RecentRollbacks(this.id);
@@ -37,7 +38,8 @@ export class ProductionBroker extends BrokerNode {
         const real = await openLogDisks({ ...options, factory, limits });
         this.initialGeneration = real.identity?.mark?.generation ?? 0;
         const logs = withOverrides(real, { openLog: async (...args) => this.#watch(await real.openLog(...args)) });
-        this.#logs = this.env.bug.logs?.(logs, this.env) ?? logs;
+        const faulty = this.env.bug.logs?.(logs, this.env) ?? logs;
+        this.#logs = this.disk.capacityBytes === undefined ? faulty : checkingReserve(faulty, this.disk, this.env);
         return this.#logs;
       },
     };

@@ -1,13 +1,15 @@
 /** Runs commands and replaces disks at arbitrary moments, without looking at the health of the cluster. */
 import type { TopicPartition } from '@barnabas/client';
 import { unreachable } from '@barnabas/common';
+import { isInternalTopic } from '@barnabas/metadata';
 import type { RoleNode } from '../cluster/nodes/role-node.js';
 import { Outages } from '../cluster/outages.js';
 import type { Commands } from './commands.js';
 import { corrupt, rollBack, wipe } from './disks.js';
-import { ACTIONS } from './plan.js';
+import { ACTIONS, COMPACTED_TOPIC, TIERED_TOPIC } from './plan.js';
 import type { Action } from './plan.js';
 import { recoverQuorum } from './recovery.js';
+import { leaveFree } from './small-disks.js';
 import type { CarelessWorld } from './world.js';
 
 const MAX_PARTITIONS = 5;
@@ -22,25 +24,32 @@ export class CarelessOperator {
     private readonly world: CarelessWorld,
     private readonly commands: Commands,
   ) {
-    const { rng, bug } = world;
-    this.#actions = bug.actions ?? [rng.pick(ACTIONS), ...ACTIONS.filter(() => rng.chance(0.35))];
+    const { rng, bug, features } = world;
+    const damage = features.includes('smallDisks') ? (['crashOnFullDisk', 'crashOnFullDisk'] as const) : [];
+    this.#actions = bug.actions ?? [rng.pick(ACTIONS), ...damage, ...ACTIONS.filter(() => rng.chance(0.35))];
     this.#maxPauseMs = rng.pick([2000, 5000, 10_000]);
   }
 
   start(): void {
     const { world } = this;
     world.scheduleFault(world.rng.between(1, this.#maxPauseMs), 'operator', () => {
-      const partitions = world.partitions();
       const action = world.rng.pick(this.#actions);
-      void (partitions.length === 0 ? this.createTopic() : this.#act(action, world.rng.pick(partitions)));
+      void (world.partitions().length === 0
+        ? this.createTopic()
+        : this.#act(action, world.rng.pick(world.allPartitions())));
       this.start();
     });
   }
 
   createTopic(): Promise<void> {
-    const { rng } = this.world;
+    const { rng, features } = this.world;
     const replicationFactor = rng.pick([1, 2, 3, 3]);
+    const policies = [
+      ...(features.includes('compaction') ? [COMPACTED_TOPIC] : []),
+      ...(features.includes('tiering') ? [TIERED_TOPIC] : []),
+    ];
     const configs = {
+      ...(policies.length > 0 && rng.chance(0.9) ? rng.pick(policies) : {}),
       ...(replicationFactor === 3 && rng.chance(0.5) ? { 'min.insync.replicas': '2' } : {}),
       ...(rng.chance(0.1) ? { 'unclean.leader.election.enable': 'true' } : {}),
     };
@@ -92,6 +101,8 @@ export class CarelessOperator {
         return rollBack(world, broker);
       case 'corruptBroker':
         return corrupt(world, broker);
+      case 'crashOnFullDisk':
+        return this.#crashOnFullDisk(target);
       case 'wipeController':
         return wipe(world, rng.pick(controllers));
       case 'rollBackController':
@@ -126,7 +137,7 @@ export class CarelessOperator {
 
   /** The first topic stays, so that every run has records to check. */
   async #deleteTopic(topic: string): Promise<void> {
-    if (topic === 'topic0') return this.createTopic();
+    if (topic === 'topic0' || isInternalTopic(topic)) return this.createTopic();
     // The deletion must not hide an earlier loss.
     void this.world.checkLastCopies();
     this.world.pendingDeletions.add(topic);
@@ -157,6 +168,21 @@ export class CarelessOperator {
         else this.#takeAway(broker, 15_000);
       });
     }
+  }
+
+  /** Damages the end of a replica, which must then be fetched again. Its source may be no better off. */
+  #crashOnFullDisk({ topic, partition }: TopicPartition): void {
+    const { world } = this;
+    const { rng, brokers } = world;
+    const { replicas = [] } = world.image?.topics.named(topic)?.partitions[partition] ?? {};
+    const holders = brokers.filter(({ id }) => replicas.includes(id));
+    const [broker, other] = this.#some(holders, 2);
+    if (broker === undefined) return;
+    const name = `/${topic}-${partition}.`;
+    leaveFree(world, broker, rng.pick([0.1, 0.105, 0.25]));
+    broker.losePower(false);
+    corrupt(world, broker, name, true);
+    if (other !== undefined && rng.chance(0.5)) corrupt(world, other, name);
   }
 
   #takeAway(broker: RoleNode, ms: number): void {

@@ -1,12 +1,41 @@
-/** The parameters that a seed determines for the careless operator. Nodes have the default configuration. */
+/**
+ * The parameters that a seed determines for the careless operator. Nodes have the default configuration,
+ * except that background work and group sessions are fast enough for a run.
+ */
 import { brokerConfig } from '@barnabas/broker';
+import { SeededRandom } from '@barnabas/common';
 import { controllerConfig } from '@barnabas/controller';
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterFault, ClusterPlan } from '../cluster/plan.js';
-import type { Rng } from '../kernel/rng.js';
+import { Rng } from '../kernel/rng.js';
 
 export const LOG_DIR = '/data/logs';
 export const METADATA_DIR = '/data/controller';
+
+const FEATURES = ['smallDisks', 'transactions', 'groups', 'compaction', 'tiering'] as const;
+export type Feature = (typeof FEATURES)[number];
+
+/** Each run has only some of the features, because they share its events. */
+export function drawFeatures(seed: number): readonly Feature[] {
+  const rng = new Rng(new SeededRandom(seed + 2 ** 31));
+  return FEATURES.filter(() => rng.chance(0.4));
+}
+
+const FAST_BROKER = {
+  'offsets.topic.num.partitions': 1,
+  'transaction.state.log.num.partitions': 1,
+  'group.consumer.session.timeout.ms': 3000,
+  'group.consumer.heartbeat.interval.ms': 1000,
+  'log.cleaner.backoff.ms': 2000,
+  'remote.log.manager.task.interval.ms': 2000,
+};
+
+export const COMPACTED_TOPIC = {
+  'cleanup.policy': 'compact',
+  'segment.ms': '2000',
+  'min.cleanable.dirty.ratio': '0.1',
+};
+export const TIERED_TOPIC = { 'remote.storage.enable': 'true', 'segment.ms': '2000', 'local.retention.ms': '3000' };
 
 export const ACTIONS = [
   'recoverQuorum',
@@ -29,7 +58,8 @@ export const ACTIONS = [
   'longOutage',
   'strandFollowers',
 ] as const;
-export type Action = (typeof ACTIONS)[number];
+/** `crashOnFullDisk` is only for runs with small disks. */
+export type Action = (typeof ACTIONS)[number] | 'crashOnFullDisk';
 
 /** The operator has its own versions of the faults that damage disks or run commands, without their precautions. */
 const FAULTS: readonly ClusterFault[] = [
@@ -60,7 +90,7 @@ export function controllerAddress(id: number): string {
   return `controller-${id}:7800`;
 }
 
-export function planCareless(rng: Rng): ClusterPlan {
+export function planCareless(rng: Rng, features: readonly Feature[]): ClusterPlan {
   const controllers = rng.pick([1, 3]);
   const voters = Array.from({ length: controllers }, (_, index) => `${index + 1}@${controllerAddress(index + 1)}`);
   const common = { 'node.id': 0, 'controller.quorum.voters': voters.join(',') };
@@ -79,6 +109,6 @@ export function planCareless(rng: Rng): ClusterPlan {
       // The default delay is longer than a run.
       ...(rng.chance(0.3) ? { 'barnabas.healing.delay.ms': 3000 } : {}),
     }),
-    brokerConfig: brokerConfig.parse({ ...common, 'log.dir': LOG_DIR }),
+    brokerConfig: brokerConfig.parse({ ...common, 'log.dir': LOG_DIR, ...(features.length > 0 && FAST_BROKER) }),
   };
 }

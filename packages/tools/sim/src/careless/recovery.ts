@@ -124,7 +124,7 @@ function nameLosses(world: CarelessWorld, plan: RecoveryPlan, acceptsLoss: boole
   const { losses, newerBrokers, silentBrokers, image } = plan;
   world.trace.note(`  operator: the plan is ${JSON.stringify({ losses, newerBrokers, silentBrokers, acceptsLoss })}`);
   const givesUpUnknownChanges = acceptsLoss && newerBrokers.length + silentBrokers.length > 0;
-  const earlierTopics = new Set(world.partitions().map(({ topic }) => topic));
+  const earlierTopics = new Set(world.allPartitions().map(({ topic }) => topic));
   for (const { topic } of world.ledger.appended.values()) earlierTopics.add(topic);
   world.ledger.onLossNamed(({ topic, topicId, partition, leaderEpoch }) => {
     const recovered = image.topics.partition(topicId, partition);

@@ -12,6 +12,7 @@ import type { CarelessWorld } from './world.js';
 const NO_QUORUM_MS = 10_000;
 const NO_LEADER_MS = 3000;
 const OFFLINE_LOG_MS = 15_000;
+const HANGING_MS = 10_000;
 
 export class Runbooks {
   readonly #scope: Scope;
@@ -27,6 +28,8 @@ export class Runbooks {
     this.#repeat(() => this.#repairQuorum());
     this.#repeat(() => this.#addVoter());
     this.#repeat(() => this.#repairPartitions());
+    if (world.features.includes('tiering')) this.#repeat(() => this.#deleteRevivedTopics());
+    if (world.features.includes('transactions')) this.#repeat(() => this.#abortHangingTransactions());
   }
 
   #repeat(step: () => Promise<void>): void {
@@ -96,6 +99,24 @@ export class Runbooks {
     );
     if (this.#hasLasted('no leader', isUnavailable && brokers.every(({ isServing }) => isServing), NO_LEADER_MS))
       await this.commands.run('uncleanElection', 'as advised', (admin) => admin.electLeaders('unclean'));
+  }
+
+  async #deleteRevivedTopics(): Promise<void> {
+    const topics = this.world.revivedTopics;
+    if (topics.length > 0) await this.commands.run('deleteTopic', topics, (admin) => admin.deleteTopics(topics));
+  }
+
+  /** Only a transaction that its coordinator has forgotten may need an operator. */
+  async #abortHangingTransactions(): Promise<void> {
+    const { world } = this;
+    const mayHang = world.isWindingDown && world.ledger.hasLostTransactionState();
+    if (!this.#hasLasted('forgotten transactions', mayHang, HANGING_MS)) return;
+    await this.commands.run('abortHanging', 'all', async (admin) => {
+      const transactions = admin.transactions();
+      // The age of a transaction depends on clocks, which may be wrong.
+      for (const hanging of await transactions.findHanging(world.partitions(), -Infinity))
+        await transactions.abortHanging(hanging, hanging.producerId);
+    });
   }
 
   /** Returns true once for each period of `ms` in which the problem was present. */

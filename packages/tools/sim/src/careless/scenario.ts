@@ -1,5 +1,5 @@
 /**
- * A cluster with the default configuration, the usual faults, and an operator who runs dangerous commands and replaces
+ * A cluster with some of the product's features (plan.ts), the usual faults, and an operator who runs dangerous commands and replaces
  * disks at arbitrary moments. Afterwards the runbooks must repair the cluster, and every record must be accounted for.
  */
 import { BarnabasError } from '@barnabas/protocol';
@@ -12,8 +12,10 @@ import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import { Violation } from '../kernel/violation.js';
 import { audit } from './audit.js';
 import { Commands } from './commands.js';
+import { FEATURE_BUGS } from './feature-bugs.js';
 import { CARELESS_BUGS } from './injected-bugs.js';
 import { CarelessOperator } from './operator.js';
+import { FinalReader, GroupReader } from './readers.js';
 import { Runbooks } from './runbooks.js';
 import { CarelessWorld } from './world.js';
 import { CarelessWriter } from './writer.js';
@@ -21,10 +23,12 @@ import { CarelessWriter } from './writer.js';
 /** The final writes and reads can uncover more damage, which is then repaired in turn. */
 const MAX_REPAIRS = 10;
 
+const BUGS = [...CARELESS_BUGS, ...FEATURE_BUGS];
+
 export const carelessScenario: Scenario = {
   name: 'careless',
   events: 6000,
-  bugs: CARELESS_BUGS,
+  bugs: BUGS,
   minCounts: {
     'records read back': 800,
     recoveries: 20,
@@ -36,6 +40,18 @@ export const carelessScenario: Scenario = {
     'controllers wiped': 10,
     'controllers rolled back': 4,
     'set aside: replica': 10,
+    'disks that were full': 20,
+    'copies that fitted': 3,
+    'copies that did not fit': 1,
+    'damaged logs removed without a copy': 1,
+    'transactions committed': 15,
+    'transactions aborted': 15,
+    'offsets committed': 80,
+    'logs compacted': 30,
+    'segments tiered': 25,
+    'tiered segments removed from disks': 25,
+    'records checked: visible': 400,
+    'records checked: group-skip': 200,
   },
   run: (options: RunOptions) => run('careless', options, () => new CarelessRun(options)),
 };
@@ -44,12 +60,14 @@ class CarelessRun implements ScenarioRun {
   readonly sim: CarelessWorld;
   readonly #commands: Commands;
   readonly #writer: CarelessWriter;
+  readonly #group: GroupReader | undefined;
 
   constructor(private readonly options: RunOptions) {
-    const bug = CARELESS_BUGS.find(({ name }) => name === options.bug) ?? NO_CLUSTER_BUG;
+    const bug = BUGS.find(({ name }) => name === options.bug) ?? NO_CLUSTER_BUG;
     this.sim = new CarelessWorld(options.seed, bug);
     this.#commands = new Commands(this.sim);
     this.#writer = new CarelessWriter(this.sim);
+    this.#group = this.sim.features.includes('groups') ? new GroupReader(this.sim) : undefined;
   }
 
   check(): void {
@@ -62,6 +80,7 @@ class CarelessRun implements ScenarioRun {
     await this.#untilHealthy(events);
     await events.of('a topic is created', operator.createTopic(), () => false);
     operator.start();
+    this.#group?.start();
     new Runbooks(sim, this.#commands);
     await new ClusterNemesis(sim, new ClusterAdmin(sim)).healAfter(events, this.options.events);
     for (const broker of sim.brokers) broker.isAbsent = false;
@@ -69,7 +88,7 @@ class CarelessRun implements ScenarioRun {
       this.#writer.restart();
       await this.#untilHealthy(events);
       const { image } = sim;
-      const failure = await events.of('every partition can be written and read', this.#verify(), () => false);
+      const failure = await events.of('every partition can be written and read', this.#verify(attempt), () => false);
       if (failure === undefined) return;
       // A violation stands unless replicas or leaders changed during the audit. Another repair could erase its evidence.
       const isDisturbed =
@@ -78,12 +97,16 @@ class CarelessRun implements ScenarioRun {
     }
   }
 
-  async #verify(): Promise<void> {
+  async #verify(attempt: number): Promise<void> {
     const { sim } = this;
     const results = await Promise.all(sim.partitions().map((partition) => this.#writer.send(partition)));
-    if (results.includes(false)) throw new BarnabasError('REQUEST_TIMED_OUT', 'A repaired partition rejects writes');
+    const tags = results.filter((tag) => tag !== undefined);
+    if (tags.length < results.length)
+      throw new BarnabasError('REQUEST_TIMED_OUT', 'A repaired partition rejects writes');
     await sim.checkLastCopies();
     await audit(sim);
+    if (sim.features.length > 0) await new FinalReader(sim).readAll(`reader-${attempt}`, tags);
+    await this.#group?.verify('group-skip', tags);
   }
 
   #untilHealthy(events: Events): Promise<void> {
@@ -105,6 +128,7 @@ class CarelessRun implements ScenarioRun {
       ...others.map(({ name }) => `${name} is not a voter of a working quorum`),
       ...(sim.isRecoveryAdvised ? ['a broker asks for a recovery'] : []),
       ...(this.#commands.isIdle ? [] : ['a command is running']),
+      ...(this.#writer.isIdle || !sim.isWindingDown ? [] : ['a transaction is running']),
       ...sim.unmetConditions(),
     ];
   }

@@ -2,23 +2,37 @@
  * The cluster of the careless operator. Its metadata and its logs can branch, so the checks of other scenarios, which
  * assume one history, are replaced by a ledger of acknowledgements that is compared with the disks.
  */
-import type { ElectionLoss } from '@barnabas/client';
+import type { ElectionLoss, TopicPartition } from '@barnabas/client';
 import { partitionDataId } from '@barnabas/common';
 import type { DestructionPermit, LogFacts } from '@barnabas/common';
+import { isInternalTopic } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
+import type { v1 } from '@barnabas/protocol';
 import { Cluster } from '../cluster/cluster.js';
+import type { ClusterObserver } from '../cluster/cluster.js';
 import type { ControllerNode } from '../cluster/nodes/controller-node.js';
 import type { ClusterFault } from '../cluster/plan.js';
-import { holdersOf, readDisk } from './census.js';
+import { scheduleRemoteOutages } from '../cluster/remote-outages.js';
+import { Bucket } from './bucket.js';
+import { BUCKET, holdersOf, readDisk } from './census.js';
 import type { Census } from './census.js';
 import { checkLastCopies, checkLeastLoss, checkReason, isCoveredBy } from './checks.js';
 import type { CarelessBug } from './injected-bugs.js';
 import { Ledger } from './ledger.js';
+import type { LedgerRecord } from './ledger.js';
 import { ProductionBroker, ProductionController } from './nodes.js';
-import { planCareless } from './plan.js';
+import { drawFeatures, planCareless } from './plan.js';
+import type { Feature } from './plan.js';
+import { shrinkDisks } from './small-disks.js';
 
 const UNCLEAN_ELECTION = 'Elected a leader that may be missing committed records';
+
+const COUNTED_MESSAGES = [
+  ['Disk is full', 'disks that were full'],
+  ['Refetching a corrupt replica', 'replicas refetched'],
+  ['Removing a damaged log without keeping a copy', 'damaged logs removed without a copy'],
+] as const;
 
 /** These can keep a working controller from responding to a command, for at most MAX_SILENCE_MS. */
 const SILENCING_FAULTS: readonly ClusterFault[] = ['freeze', 'reset', 'isolation', 'split', 'oneWay'];
@@ -31,9 +45,15 @@ interface UncleanElection {
   readonly loss: ElectionLoss;
 }
 
+interface DiskFault {
+  readonly isRollback?: boolean;
+  readonly corrupts?: (record: LedgerRecord) => boolean;
+}
+
 export class CarelessWorld extends Cluster {
   declare readonly brokers: readonly ProductionBroker[];
   declare readonly bug: CarelessBug;
+  readonly features: readonly Feature[];
   readonly ledger = new Ledger();
   /** The controllers that have exited because their log belongs to another quorum, by name. */
   readonly superseded = new Set<string>();
@@ -43,11 +63,29 @@ export class CarelessWorld extends Cluster {
   silencedUntilMs = -1;
   /** The topics whose deletion was requested, but which no controller has deleted yet. */
   readonly pendingDeletions = new Set<string>();
+  readonly #deletedTopics = new Set<string>();
+  /** As BROKER/KEY: corrupted records that a journal or an open value file can restore, but only until it is closed. */
+  readonly #maskedDamage = new Set<string>();
+  readonly #bucket: Bucket;
   #silencingFaults = 0;
   #inspections: Promise<void> = Promise.resolve();
 
   constructor(seed: number, bug: CarelessBug) {
-    super(seed, bug, planCareless);
+    const features = bug.features ?? (bug.actions === undefined ? drawFeatures(seed) : []);
+    const bucket = new Bucket();
+    const tiering = features.includes('tiering') && { objects: bug.bucket?.(bucket) ?? bucket };
+    const observer: { -readonly [K in keyof ClusterObserver]: ClusterObserver[K] } = {};
+    super(seed, { ...bug, ...tiering }, (rng) => planCareless(rng, features), observer);
+    observer.onReceive = ({ method, isRequest, message }) => {
+      if (method !== 'CommitOffsets' || isRequest) return;
+      const { results } = message as v1.CommitOffsetsResponse;
+      this.counters.count('offsets committed', results.filter(({ error }) => error === undefined).length);
+    };
+    this.features = features;
+    this.#bucket = bucket;
+    bucket.watch(this);
+    if (features.includes('tiering')) scheduleRemoteOutages(this, bucket);
+    if (features.includes('smallDisks')) shrinkDisks(this);
     this.destructionChecks.push((decision, name) => {
       if (decision.verdict === 'destroy') this.#onDestruction(name, decision);
       else this.counters.count(`set aside: ${decision.target.kind}`);
@@ -66,6 +104,20 @@ export class CarelessWorld extends Cluster {
     return causes.some((cause) => this.counters.of(cause) > 0);
   }
 
+  /** The deleted topics that a recovery or a rollback has brought back, although their tiered objects are gone. */
+  get revivedTopics(): string[] {
+    if (!this.features.includes('tiering')) return [];
+    return [...this.#deletedTopics].filter((topic) => this.image?.topics.named(topic) !== undefined);
+  }
+
+  override unmetConditions(): string[] {
+    return [
+      ...this.revivedTopics.map((topic) => `${topic} must be deleted again`),
+      ...(this.#bucket.failure === undefined ? [] : [this.#bucket.failure]),
+      ...super.unmetConditions(),
+    ];
+  }
+
   override runChecks(): void {
     const faults = SILENCING_FAULTS.reduce((sum, fault) => sum + this.counters.of(fault), 0);
     if (faults > this.#silencingFaults) this.silencedUntilMs = this.scheduler.elapsedMs + MAX_SILENCE_MS;
@@ -77,7 +129,12 @@ export class CarelessWorld extends Cluster {
     this.#excuseUndetectableRollbacks(image);
   }
 
-  override partitions(): readonly { readonly topic: string; readonly partition: number }[] {
+  /** Those that clients write to. */
+  override partitions(): readonly TopicPartition[] {
+    return this.allPartitions().filter(({ topic }) => !isInternalTopic(topic));
+  }
+
+  allPartitions(): readonly TopicPartition[] {
     const topics = [...(this.image?.topics.values() ?? [])];
     return topics.flatMap(({ name, partitions }) => partitions.map((_, partition) => ({ topic: name, partition })));
   }
@@ -91,6 +148,7 @@ export class CarelessWorld extends Cluster {
   onLog(name: string, message: string, facts: LogFacts | undefined): void {
     if (message === UNCLEAN_ELECTION) this.#onUncleanElection(name, facts as unknown as UncleanElection);
     const broker = this.brokers.find((one) => one.name === name);
+    for (const [start, counter] of COUNTED_MESSAGES) if (message.startsWith(start)) this.counters.count(counter);
     if (message.startsWith('Log directory is an outdated copy')) broker?.rollbacks.onDetected();
     if (message === 'Registered with the controller')
       broker?.rollbacks.onRegistered(this.image, broker.initialGeneration);
@@ -117,20 +175,25 @@ export class CarelessWorld extends Cluster {
     return this.#inspect((census) =>
       checkLastCopies(
         census,
-        kept.filter(({ isDestroyed }) => !isDestroyed),
+        kept.filter(({ isDestroyed, isCompacted }) => !isDestroyed && !isCompacted),
       ),
     );
   }
 
   /** Applies a disk fault, and excuses exactly the records whose last copy it removes. */
-  damage(broker: ProductionBroker, apply: () => void, isRollback = false): void {
+  damage(broker: ProductionBroker, apply: () => void, { isRollback = false, corrupts }: DiskFault): void {
     void this.#inspect(async (before) => {
       checkLastCopies(before, this.ledger.kept());
       const { all } = await after;
       const removed = [...this.ledger.appended.values()].filter(
-        ({ key }) => holdersOf(before, key).includes(broker.id) && !all.has(key),
+        (record) =>
+          holdersOf(before, record.key).includes(broker.id) && (!all.has(record.key) || corrupts?.(record) === true),
       );
-      for (const record of removed) record.isDestroyed ||= holdersOf(before, record.key).length === 1;
+      for (const record of removed) {
+        const isLasting = (id: number): boolean => id !== broker.id && !this.#maskedDamage.has(`${id}/${record.key}`);
+        record.isDestroyed ||= !holdersOf(before, record.key).some(isLasting);
+        if (all.has(record.key)) this.#maskedDamage.add(`${broker.id}/${record.key}`);
+      }
       const { damagedOn } = this.ledger;
       for (const { key } of removed) damagedOn.set(key, [...(damagedOn.get(key) ?? []), broker.id]);
       // A rollback can also hide an earlier wipe.
@@ -155,6 +218,7 @@ export class CarelessWorld extends Cluster {
       if (!this.controllers.some(({ image }) => image !== undefined && image.topics.named(topic) === undefined))
         continue;
       this.pendingDeletions.delete(topic);
+      this.#deletedTopics.add(topic);
       this.ledger.onDeletionRequested((record) => record.topic === topic);
     }
   }
@@ -180,9 +244,22 @@ export class CarelessWorld extends Cluster {
     this.trace.note(`  ${name} destroys ${JSON.stringify(permit)}`);
     this.counters.count(`destroyed: ${permit.reason.kind}`);
     const broker = this.brokers.find((one) => one.name === name);
+    if (broker !== undefined && permit.reason.kind === 'compacted') return this.#onCompaction(broker, permit);
+    if (permit.reason.kind === 'held-elsewhere' && permit.reason.copies[0]?.holder === 'tiered storage')
+      this.counters.count('tiered segments removed from disks');
     const covered = this.ledger.kept().filter((record) => isCoveredBy(permit, record));
     if (broker === undefined || covered.length === 0) return;
     void this.#inspect((census) => checkReason(census, broker.id, permit, covered, this.ledger.damagedOn));
+  }
+
+  #onCompaction({ id }: ProductionBroker, permit: DestructionPermit): void {
+    const covered = [...this.ledger.appended.values()].filter((record) => isCoveredBy(permit, record));
+    if (covered.every(({ topic }) => isInternalTopic(topic))) return;
+    this.counters.count('logs compacted');
+    void this.#inspect((census) => {
+      const held = covered.filter(({ key }) => census.get(id)?.live.has(key) === true);
+      this.ledger.onCompaction(held.sort((a, b) => a.offset - b.offset));
+    });
   }
 
   #onUncleanElection(controller: string, election: UncleanElection): void {
@@ -204,8 +281,9 @@ export class CarelessWorld extends Cluster {
   /** Reads all disks as they are now. Checks run in order, before the next event. Never rejects. */
   #inspect(check: (census: Census) => void | Promise<void>): Promise<void> {
     const disks = Promise.all(this.brokers.map(async ({ id, disk }) => [id, await readDisk(disk.files)] as const));
+    const tiered = this.#bucket.contents();
     this.#inspections = this.#inspections
-      .then(async () => check(new Map(await disks)))
+      .then(async () => check(new Map(await disks).set(BUCKET, tiered)))
       .catch((error: unknown) => this.fail(error));
     return this.#inspections;
   }

@@ -1,10 +1,17 @@
-/** Writes tagged records with acks=all. It often replaces its producer, so that producer ids keep being assigned. */
+/**
+ * Writes tagged records with acks=all. It often replaces its producer, so that producer ids keep being assigned.
+ * In some runs, another producer writes transactions.
+ */
 import type { Producer, TopicPartition } from '@barnabas/client';
 import { BarnabasError } from '@barnabas/protocol';
 import { ClientProcess } from '../cluster/clients/client-process.js';
+import { writeTransactions } from '../cluster/clients/transactional-writer.js';
 import type { CarelessWorld } from './world.js';
 
 const MAX_PENDING = 8;
+/** On small disks, logs must grow beyond the 1 MiB up to which a copy may use the reserve. */
+const PADDING_BYTES = [0, 0, 20_000, 150_000];
+const KEYS = 4;
 
 interface Session {
   readonly process: ClientProcess;
@@ -16,10 +23,17 @@ export class CarelessWriter {
   #sessions = 0;
   #records = 0;
   #session: Session;
+  #isInTransaction = false;
 
   constructor(private readonly world: CarelessWorld) {
     this.#session = this.#open();
     this.#scheduleSend();
+    if (world.features.includes('transactions')) this.#writeTransactions().catch((error: unknown) => world.fail(error));
+  }
+
+  /** Whether the transactional producer has finished, as it does once the faults have ended. */
+  get isIdle(): boolean {
+    return !this.#isInTransaction;
   }
 
   restart(): void {
@@ -27,25 +41,49 @@ export class CarelessWriter {
     this.#session = this.#open();
   }
 
-  /** Resolves with whether the record was acknowledged. */
-  async send({ topic, partition }: TopicPartition): Promise<boolean> {
+  /** Resolves with the record's tag if it was acknowledged. */
+  async send(target: TopicPartition): Promise<string | undefined> {
     const { world } = this;
     const session = this.#session;
     const tag = `${session.process.name}/${this.#records++}`;
     session.pending += 1;
     try {
-      const { offset } = await session.producer.send({ topic, partition, value: tag });
-      world.trace.note(`  ${tag} is acknowledged at ${offset} of ${topic}-${partition}`);
-      world.counters.count('records acknowledged');
-      world.ledger.onAcknowledged(tag, offset);
-      return true;
+      await this.#produce(session.producer, target, tag);
+      return tag;
     } catch (error) {
       if (error instanceof BarnabasError) world.trace.note(`  ${tag} failed: ${error.message}`);
       else world.fail(error);
-      return false;
+      return undefined;
     } finally {
       session.pending -= 1;
     }
+  }
+
+  async #produce(producer: Pick<Producer, 'send'>, { topic, partition }: TopicPartition, tag: string): Promise<void> {
+    const { rng, features, trace, counters, ledger } = this.world;
+    const value = features.includes('smallDisks') ? tag.padEnd(rng.pick(PADDING_BYTES)) : tag;
+    const keyed = features.includes('compaction') && { key: `key-${rng.below(KEYS)}` };
+    const { offset } = await producer.send({ topic, partition, value, ...keyed });
+    trace.note(`  ${tag} is acknowledged at ${offset} of ${topic}-${partition}`);
+    counters.count('records acknowledged');
+    this.world.runCheck(() => ledger.onAcknowledged(tag, offset));
+  }
+
+  async #writeTransactions(): Promise<void> {
+    const { world } = this;
+    this.#isInTransaction = true;
+    await writeTransactions(world, {
+      transactionalId: 'transactor',
+      isReady: () => world.partitions().length > 0,
+      send: async (open, attempt) => {
+        const partitions = world.partitions();
+        if (partitions.length === 0) return;
+        const tag = `transactor/${this.#records++}`;
+        world.ledger.transactions.set(tag, attempt);
+        await this.#produce(open, world.rng.pick(partitions), tag);
+      },
+    });
+    this.#isInTransaction = false;
   }
 
   #open(): Session {

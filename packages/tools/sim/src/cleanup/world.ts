@@ -6,6 +6,7 @@ import { MemoryObjects } from '@barnabas/store';
 import { Cluster } from '../cluster/cluster.js';
 import type { ClusterObserver } from '../cluster/cluster.js';
 import { Outages } from '../cluster/outages.js';
+import { scheduleRemoteOutages } from '../cluster/remote-outages.js';
 import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import { MAX_RETENTION_MS, TABLE, planCleanup } from './plan.js';
 
@@ -19,7 +20,6 @@ export interface Replica {
 }
 
 export class CleanupWorld extends Cluster {
-  readonly #objects: MemoryObjects;
   /** By topic: a description of each committed record, by key in a compacted topic and else by offset. */
   readonly #committed = new Map<string, Map<string, string>>();
   /** The records of each producer's open transaction. */
@@ -31,11 +31,10 @@ export class CleanupWorld extends Cluster {
     const observer: { -readonly [K in keyof ClusterObserver]: ClusterObserver[K] } = {};
     const objects = new MemoryObjects();
     super(seed, { ...bug, objects }, planCleanup, observer);
-    this.#objects = objects;
     for (const { name } of this.plan.topics) this.truth.mayDelete(`${name}-0`, Infinity);
     observer.committed = ({ topic }, { bytes, baseOffset }) => this.#onCommitted(topic, bytes, baseOffset);
     this.#scheduleLongOutage();
-    this.#scheduleRemoteStorageOutage();
+    scheduleRemoteOutages(this, objects);
   }
 
   get isReady(): boolean {
@@ -92,17 +91,6 @@ export class CleanupWorld extends Cluster {
       counters.count('brokers away beyond retention');
       new Outages(this).separate([broker], nodes, ms);
       this.scheduleFault(ms, 'a broker is back', () => this.#scheduleLongOutage());
-    });
-  }
-
-  #scheduleRemoteStorageOutage(): void {
-    this.scheduleFault(this.rng.between(2000, 30_000), 'the remote store fails', () => {
-      this.counters.count('outages of the remote store');
-      this.#objects.failure = 'the simulated remote store is unavailable';
-      this.scheduler.after(this.rng.between(500, 6000), 'the remote store is back', () => {
-        this.#objects.failure = undefined;
-        this.#scheduleRemoteStorageOutage();
-      });
     });
   }
 }

@@ -1,8 +1,8 @@
 /** Writes records of any size and timestamp to the topics of the cleanup scenario, with pauses that leave them idle. */
 import { BarnabasError } from '@barnabas/protocol';
 import { ClientProcess } from '../cluster/clients/client-process.js';
+import { writeTransactions } from '../cluster/clients/transactional-writer.js';
 import { ARCHIVE, EVENTS, TABLE } from './plan.js';
-import { writeTransactions } from './transactional-writer.js';
 import type { CleanupWorld } from './world.js';
 
 const MINUTE_MS = 60_000;
@@ -43,9 +43,14 @@ export class CleanupWriter {
       });
     };
     next();
-    for (const id of ['first-transactor', 'second-transactor']) {
+    for (const transactionalId of ['first-transactor', 'second-transactor']) {
       this.#pending += 1;
-      writeTransactions(world, id).then(
+      writeTransactions(world, {
+        transactionalId,
+        isReady: () => world.isReady,
+        send: (open) =>
+          open.send({ topic: TABLE, partition: 0, key: `key-${rng.below(5)}`, value: rng.chance(0.2) ? null : ' ' }),
+      }).then(
         () => (this.#pending -= 1),
         (error: unknown) => world.fail(error),
       );

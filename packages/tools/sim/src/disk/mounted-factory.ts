@@ -1,6 +1,6 @@
 /** Opens the stores of a simulated disk for one process. Every call is a separate event. */
 import { FailureLatch } from '@barnabas/store';
-import type { JournalFiles, KeyValueStore, OpenOptions, Disk, ValueFiles } from '@barnabas/store';
+import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, Disk, ValueFiles } from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';
 import { MountedJournal } from './mounted-journal.js';
 import { MountedStore } from './mounted-store.js';
@@ -74,12 +74,12 @@ export class MountedFactory implements Disk {
     return this.disk.files.sizeOf(location);
   }
 
-  diskOf(): Promise<undefined> {
-    return this.disk.files.diskOf();
+  async diskOf(): Promise<DiskSpace | undefined> {
+    return this.disk.space;
   }
 
-  diskNow(): undefined {
-    return undefined;
+  diskNow(): DiskSpace | undefined {
+    return this.disk.space;
   }
 
   openFilesLimit(): undefined {

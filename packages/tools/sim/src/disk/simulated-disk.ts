@@ -5,6 +5,7 @@
  * Decides whether and when a call completes. The store's semantics are implemented in @barnabas/store.
  */
 import { MemoryStoreFactory } from '@barnabas/store';
+import type { DiskSpace } from '@barnabas/store';
 import { diskError } from './disk-errors.js';
 import type { Rng } from '../kernel/rng.js';
 import type { Scheduler } from '../kernel/scheduler.js';
@@ -29,6 +30,7 @@ interface UnfinishedWrite {
 }
 
 const SECTOR_BYTES = 512;
+const AMPLE_BYTES = 2 ** 40;
 
 export class SimulatedDisk {
   readonly files = new MemoryStoreFactory();
@@ -47,6 +49,10 @@ export class SimulatedDisk {
   evictsPages = false;
   /** Whether the disk has ever been replaced by an older copy. */
   wasRestored = false;
+  /** If undefined, the disk is unlimited, and does not report its free space. */
+  capacityBytes: number | undefined;
+  /** The part of the capacity that other programs use. */
+  otherBytes = 0;
 
   constructor(
     private readonly scheduler: Scheduler,
@@ -71,7 +77,17 @@ export class SimulatedDisk {
   }
 
   get isFull(): boolean {
-    return this.scheduler.elapsedMs < this.#fullUntilMs;
+    return this.scheduler.elapsedMs < this.#fullUntilMs || this.space?.usableBytes === 0;
+  }
+
+  /** Counts databases and value files, but not the journal, which limits itself to a fortieth of the disk. */
+  get space(): DiskSpace | undefined {
+    const { capacityBytes: totalBytes, files } = this;
+    if (totalBytes === undefined) return undefined;
+    const usedBytes = files
+      .locations()
+      .reduce((sum, one) => sum + (files.disk(one)?.sizeInBytes ?? 0), this.otherBytes);
+    return { totalBytes, usableBytes: Math.max(0, totalBytes - usedBytes) };
   }
 
   failNextWrite(failure: WriteFailure): void {
@@ -115,8 +131,9 @@ export class SimulatedDisk {
     return this.evictsPages && this.rng.chance(0.5);
   }
 
-  /** Ends all faults. */
+  /** Ends all faults, and enlarges a small disk. */
   heal(): void {
+    if (this.capacityBytes !== undefined) this.capacityBytes = AMPLE_BYTES;
     this.#stalledUntilMs = 0;
     this.#slowUntilMs = 0;
     this.#fullUntilMs = 0;

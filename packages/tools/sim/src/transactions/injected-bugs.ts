@@ -15,7 +15,7 @@ import { wrapEachLog } from '../cluster/injected-bugs/log-bugs.js';
 import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import { withOverrides } from '../kernel/overrides.js';
 
-const showAborted: ClusterBug = {
+export const showAborted: ClusterBug = {
   name: 'show-aborted',
   description: 'read_committed consumers receive records of aborted transactions',
   caughtBy: ['G1a'],
@@ -32,7 +32,7 @@ const showUndecided: ClusterBug = {
   logs: (logs) => wrapEachLog(logs, (log) => withOverrides(log, { lastStableOffset: (offset) => offset })),
 };
 
-const commitAsAbort: ClusterBug = {
+export const commitAsAbort: ClusterBug = {
   name: 'commit-as-abort',
   description: 'a coordinator occasionally treats a commit as an abort',
   caughtBy: ['lost'],
