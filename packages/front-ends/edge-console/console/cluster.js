@@ -4,6 +4,7 @@ import { configTable } from './configs.js';
 import {
   badge,
   button,
+  bytes,
   count,
   element,
   heading,
@@ -74,6 +75,7 @@ export async function overviewPage(_, { me, signal, reload }) {
         ),
       ),
     ],
+    all.copies.length > 0 && renderCopies(all.copies),
     'value' in all.nodes && [
       element('h2', {}, 'Versions'),
       table(
@@ -85,6 +87,28 @@ export async function overviewPage(_, { me, signal, reload }) {
         all.nodes.value,
       ),
     ],
+  ];
+}
+
+function renderCopies(copies) {
+  return [
+    element('h2', {}, 'Copies'),
+    table(
+      [
+        ['Node', ({ role, nodeId }) => `${role} ${nodeId}`],
+        ['Directory', ({ path }) => path, 'data line wide'],
+        ['Copies', (row) => count(row.count), 'number', (row) => row.count],
+        ['Size', ({ sizeBytes }) => bytes(sizeBytes), 'number', ({ sizeBytes }) => sizeBytes],
+      ],
+      copies,
+    ),
+    element(
+      'p',
+      { class: 'soft' },
+      'These nodes keep data outside their live logs. For the reason and expiry of each copy, run ',
+      element('span', { class: 'data' }, 'barnabas copies list'),
+      ' on the node.',
+    ),
   ];
 }
 

@@ -1,5 +1,7 @@
 /** Tests the console's API on a node with password authentication: access control, reading records and input validation. */
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
+import { join } from 'node:path';
 import { ruleKey } from '@barnabas/broker';
 import { BarnabasClient } from '@barnabas/client';
 import { startTestNode } from '../../../../test/support/test-node.js';
@@ -344,4 +346,15 @@ test('the group editor rejects invalid names and unauthorized users', async () =
   for (const group of ['a,b', ' ', '*', 'Group:a'])
     expect([group, (await change('group-members', { group, add: ['ann'] })).status]).toEqual([group, 400]);
   expect((await change('group-members', { group: 'a', add: ['ann'] }, basicAuth('ann', 'b'))).status).toBe(403);
+});
+
+test('the overview lists the copies of each directory, for a user who may describe the cluster', async () => {
+  const path = join(node.dataDir, 'broker');
+  const copies = async (headers = basicAuth('admin', 'a')) => (await json('api/overview', headers)).copies;
+  expect(await copies()).toEqual([]);
+  mkdirSync(join(path, 'journal.damaged'));
+  writeFileSync(join(path, 'journal.damaged', '000001.journal'), 'records');
+  await until(async () => (await copies()).length > 0);
+  expect(await copies()).toEqual([{ role: 'broker', nodeId: expect.any(Number), path, count: 1, sizeBytes: 7 }]);
+  expect(await copies(basicAuth('ann', 'b'))).toEqual([]);
 });

@@ -1,5 +1,5 @@
 /** Console API for the cluster, its brokers and controllers, and its links to other clusters. */
-import type { Admin, TopicDescription } from '@barnabas/client';
+import type { Admin, NodeScrub, TopicDescription } from '@barnabas/client';
 import { checkTokenAudience, clusterFacts, diagnose, healthStatusOf } from '@barnabas/client/health';
 import { supportTopicsAmong } from '@barnabas/client/internals';
 import { isUnderReplicated } from '@barnabas/common';
@@ -94,6 +94,7 @@ async function overview(admin: Admin) {
     quorum,
     healing,
     nodes,
+    copies: copiesOf(facts.scrubs),
     topics: userTopics.length,
     partitions: partitions.length,
     ownPartitions: userTopics.reduce((sum, item) => sum + item.partitions.length, 0),
@@ -102,6 +103,15 @@ async function overview(admin: Admin) {
     verdict: healthStatusOf(findings),
     findings: findings.map(({ check, text, advice }) => ({ check, text, advice })),
   };
+}
+
+/** The directories that hold data outside their live logs, from the inventories that health has fetched. */
+export function copiesOf(scrubs: readonly NodeScrub[] = []) {
+  return scrubs.flatMap(({ role, nodeId, disks }) =>
+    disks.flatMap(({ path, copies }) =>
+      copies === undefined ? [] : [{ role, nodeId, path, count: copies.count, sizeBytes: copies.sizeBytes }],
+    ),
+  );
 }
 
 /** Counts the problems by kind. */
