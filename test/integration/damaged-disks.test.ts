@@ -62,6 +62,31 @@ test('health names a lost partition that nobody has opened, also after another r
   expect(await health(await start())).toMatch(/t-0.*lost/);
 });
 
+test('health names idle partitions whose files are missing or emptied, although nobody uses them', async () => {
+  const first = await start();
+  const topics = ['no-directory', 'no-files', 'emptied', 'intact'];
+  await nodes
+    .client(first)
+    .admin()
+    .createTopics(topics.map((name) => ({ name, partitions: 1 })));
+  for (const topic of topics) await produce(first, 0, 3, topic);
+  await nodes.stop('node');
+  const root = path.join(nodes.directory('node'), 'broker');
+  const logOf = (topic: string) =>
+    path.join(root, readdirSync(root).find((name) => name.startsWith(`${topic}-0.`)) ?? 'missing');
+  const filesOf = (topic: string) => readdirSync(logOf(topic)).map((name) => path.join(logOf(topic), name));
+  rmSync(logOf('no-directory'), { recursive: true });
+  for (const file of filesOf('no-files')) rmSync(file);
+  for (const file of filesOf('emptied')) writeFileSync(file, '');
+  const { bootstrap = '' } = await start();
+  const health = async () => (await command(['cluster', 'health'], { bootstrap })).out;
+  await until(async () => {
+    const text = await health();
+    return topics.slice(0, 3).every((topic) => text.includes(`${topic}-0`));
+  });
+  expect(await health()).not.toContain('intact-0');
+});
+
 test('a partition with a flipped bit stays offline until accept-loss is run, then serves the other records', async () => {
   let node = await start();
   await nodes

@@ -23,6 +23,7 @@ import { LogInspector } from './replication/log-inspector.js';
 import type { LeaderSide } from './replication/leader-side.js';
 import { DiskSpaceMonitor } from './runtime/disk-space-monitor.js';
 import { HungDisks } from './runtime/hung-disks.js';
+import { IdleLogs } from './runtime/idle-logs.js';
 import type { IsrProposals } from './runtime/isr-proposals.js';
 import { LeaderLookup } from './runtime/leader-lookup.js';
 import type { OfflineReports } from './runtime/offline-reports.js';
@@ -90,6 +91,7 @@ export class ReplicaNode {
   /** One for each log directory. */
   readonly scrubbers: readonly DiskScrubber[];
   readonly #openTransactions: OpenTransactions | undefined;
+  readonly #idleLogs: IdleLogs;
   readonly #strays: StrayLogs;
   #disputes = NO_DISPUTES;
   readonly #replicaLog: ReplicaLog;
@@ -150,6 +152,7 @@ export class ReplicaNode {
       offlineReports: this.#offlineReports,
     });
     publisher.attach(this.driver, follower.image, () => this.#followerSide.reconsider());
+    this.#idleLogs = new IdleLogs({ logs, driver: this.driver, timers });
     const cleanup = { image: () => follower.image, config, configs, logs, remote, clock, timers, logger, onFault };
     this.cleanup = new LogCleanup({
       ...cleanup,
@@ -206,6 +209,7 @@ export class ReplicaNode {
     await this.#strays.quarantine();
     this.driver.startReplication(this.#followerSide);
     void this.#openSuspectLogs();
+    this.#idleLogs.begin();
     this.cleanup.start();
     for (const scrubber of this.scrubbers) void scrubber.begin();
     this.groups.begin();
@@ -256,6 +260,7 @@ export class ReplicaNode {
     this.#stopCoordinators();
     this.shares?.close();
     this.hungDisks.stop();
+    this.#idleLogs.stop();
     this.#sampler?.stop();
     for (const scrubber of this.scrubbers) scrubber.stop();
     this.options.peers?.stop();

@@ -468,6 +468,8 @@ export interface LogManager {
   removeCopiesOf(topicId: string): void;
   /** The logs whose directory is missing, or whose disk or journal has lost writes, as TOPIC_ID/PARTITION. Never rejects. */
   suspectLogs(): Promise<ReadonlySet<string>>;
+  /** Whether the files of a closed log differ from its checkpoint, so that only opening it can tell. Never rejects. */
+  mayHaveLostFiles(partition: TopicPartition): Promise<boolean>;
   /** The stray logs and copies that are kept indefinitely. */
   keptCopies(): readonly LogCopy[];
   /** Starts to reduce the damaged copies of an in-sync log to the records that it lacks, and removes them if none. */

@@ -242,6 +242,14 @@ class LogDisks implements LogManager {
     return new Set([...this.managersOfLost.keys(), ...doubted.flatMap((ids = []) => [...ids])]);
   }
 
+  async mayHaveLostFiles(partition: TopicPartition): Promise<boolean> {
+    const id = idOf(partition);
+    const only = this.disks.length === 1 ? this.disks[0] : undefined;
+    const disk = this.managersByLog.get(id) ?? this.managersOfLost.get(id) ?? only;
+    if (disk === undefined) return false;
+    return (await this.#unlessHung(disk, () => disk.mayHaveLostFiles(partition)).catch(() => true)) ?? false;
+  }
+
   keptCopies(): readonly LogCopy[] {
     return this.disks.flatMap((disk) => [...disk.deleted.setAside.kept.values()]);
   }

@@ -156,6 +156,13 @@ export class StoredLogManager {
     });
   }
 
+  mayHaveLostFiles(partition: TopicPartition): Promise<boolean> {
+    return this.files.runSerialized(partition, async () => {
+      this.#checkOpen();
+      return this.log(partition) === undefined && this.#opener.mayHaveLostFiles(partition);
+    });
+  }
+
   #environment(id: LogId, storage: PartitionStorage): LogEnvironment {
     const repairs = (): DirectoryRepairs => repairsByDirectory.get(storage.directory) ?? this.repairs;
     const { clock, timers, logger, remote } = this.options;

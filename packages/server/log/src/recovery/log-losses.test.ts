@@ -59,6 +59,22 @@ test('a damaged log is moved aside with the records that only the journal had', 
   expect(entries.some(({ value }) => value.includes('journaled'))).toBe(true);
 });
 
+test.each(['stop', 'crash'] as const)(
+  'after a %s, an intact log need not be opened to rule out lost files',
+  async (end) => {
+    const world = new World({ limits: { journalBytes: 1_000_000 } });
+    const log = await world.open();
+    await world.append(log, ['a']).stable;
+    log.noteHighWatermark(1);
+    await (await world.manager()).checkpoint();
+    await world.store(`${DIRECTORY}/checkpoints`).sync();
+    await world[end](1);
+    const manager = await world.manager();
+    expect(await manager.mayHaveLostFiles(ORDERS)).toBe(false);
+    expect(await manager.mayHaveLostFiles({ ...ORDERS, partition: 9 })).toBe(false);
+  },
+);
+
 describe('a log that ends below its high watermark', () => {
   async function shortened(stop: (world: World) => Promise<void> | void): Promise<World> {
     const world = new World();
@@ -69,6 +85,7 @@ describe('a log that ends below its high watermark', () => {
     await world.store(`${DIRECTORY}/checkpoints`).sync();
     await stop(world);
     await world.memory.destroy(ORDERS_LOCATION);
+    expect(await (await world.manager()).mayHaveLostFiles(ORDERS)).toBe(true);
     for (const epoch of [2, 3]) {
       await expect(world.open()).rejects.toMatchObject({ facts: { lostFrom: 0, lostTo: 2 } });
       await world.stop(epoch);

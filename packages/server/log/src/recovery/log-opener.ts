@@ -1,6 +1,6 @@
 /** Opens the logs of one directory: reads a log and its checkpoint, and carries out the outcome of decide-recovery.ts. */
 import { ConcurrencyLimit, DISPOSABLE, formatPartition, partitionDataId } from '@barnabas/common';
-import { StoreError } from '@barnabas/store';
+import { levelStoreFactory, StoreError } from '@barnabas/store';
 import { truncatedTo } from '../compaction/cleaner-checkpoint.js';
 import type { CheckpointedLog } from '../directories/state-checkpointer.js';
 import type { LogConfig } from '../log-config.js';
@@ -84,6 +84,19 @@ export class LogOpener {
     } catch (error) {
       throw error instanceof StoreError ? failedStorage(log, error) : error;
     }
+  }
+
+  /** See `LogManager.mayHaveLostFiles`. Reads only the checkpoint and the attributes of the files. */
+  async mayHaveLostFiles(log: TopicPartition): Promise<boolean> {
+    const { journal, options } = this.directory;
+    const { doubt, state, highWatermark } = await this.#expected(log);
+    if (doubt !== undefined) return true;
+    const location = this.directory.locationOf(log);
+    const fingerprint = (await (options.factory ?? levelStoreFactory).fingerprintOf(location)) ?? '';
+    if (state !== undefined) return fingerprint !== state.seal.fingerprint;
+    // Where no log is sealed, this would open all of them at every startup.
+    if (fingerprint !== '') return journal.maySeal;
+    return highWatermark > 0 && journal.pendingKeyBounds(location).length === 0;
   }
 
   /** Moves the journal's records of a log that is not open to its files. Returns its state, or undefined if it cannot. */
