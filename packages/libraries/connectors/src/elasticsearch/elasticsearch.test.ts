@@ -249,6 +249,19 @@ describe('reused offsets', () => {
     expect(first.server.sources).toEqual({ 'orders/a': { n: 2 } });
   });
 
+  test('a server that is down fails the task only once it has records, which still get their era', async () => {
+    const first = await run({}, undefined, ORIGINAL, [record(90, 'a', { n: 1 })]);
+    const { server, task } = await stage({ 'max.retries': '0' }, first);
+    server.failures.push(503, 503);
+    await task.open?.([logOf('new'), logOf('new', 0, [], 2)]);
+    await task.close?.([logOf('new', 0, [], 2)]);
+    await task.put([]);
+    await expect(task.put([record(5, 'a', { n: 2 })])).rejects.toThrow('503');
+    await task.put([record(5, 'a', { n: 2 })]);
+    expect(server.sources).toEqual({ 'orders/a': { n: 2 } });
+    expect(server.logs.size).toBe(1);
+  });
+
   test('without access to its index, the sink warns, and fails if it knows that offsets are reused', async () => {
     const { server, task, logged } = await stage();
     server.forbidden = ['GET'];

@@ -31,6 +31,8 @@ const BULK = `/_bulk?filter_path=error,${ITEM_FIELDS.map((name) => `items.*.${na
 /** Has a LogRecord for each partition of each connector. */
 const LOGS_INDEX = 'barnabas-sink-partitions';
 
+type IdentifiedPartition = GivenPartition & { readonly topicId: string };
+
 class ElasticsearchSinkTask implements SinkTask {
   #settings = new Settings([], {});
   #context: SinkTaskContext | undefined;
@@ -39,6 +41,8 @@ class ElasticsearchSinkTask implements SinkTask {
   readonly #mapped = new Set<string>();
   /** By partition name. */
   readonly #eras = new Map<string, readonly Era[]>();
+  /** The assigned partitions whose eras have yet to be read, by name. */
+  readonly #unloaded = new Map<string, IdentifiedPartition>();
   #hasWarnedOfAccess = false;
   #conflicts = 0;
   #nextWarning = 1;
@@ -53,13 +57,27 @@ class ElasticsearchSinkTask implements SinkTask {
   async open(partitions: readonly GivenPartition[]): Promise<void> {
     if (!usesOffsets(this.#settings)) return;
     for (const { topicId, ...partition } of partitions) {
-      if (topicId === undefined) continue;
-      const signal = this.#deadline();
-      await this.#withRetries(signal, () => this.#loadEras({ ...partition, topicId }, signal));
+      if (topicId !== undefined) this.#unloaded.set(formatPartition(partition), { ...partition, topicId });
+    }
+    try {
+      for (const given of this.#unloaded.values()) await this.#loadEras(given, this.#deadline());
+    } catch (error) {
+      // An outage must not fail an idle or paused task. `put` retries, and reports the error.
+      if (error instanceof FinalError) throw error;
     }
   }
 
+  close(partitions: readonly GivenPartition[]): Promise<void> {
+    for (const partition of partitions) this.#unloaded.delete(formatPartition(partition));
+    return Promise.resolve();
+  }
+
   async put(records: readonly SinkRecord[]): Promise<void> {
+    if (records.length === 0) return;
+    for (const given of this.#unloaded.values()) {
+      const limit = this.#deadline();
+      await this.#withRetries(limit, () => this.#loadEras(given, limit));
+    }
     const settings = this.#settings;
     const signal = this.#deadline();
     const actions: Action[] = [];
@@ -99,15 +117,23 @@ class ElasticsearchSinkTask implements SinkTask {
     return AbortSignal.any([this.#running.signal, AbortSignal.timeout(this.#settings.number('flush.timeout.ms'))]);
   }
 
+  async #loadEras(given: IdentifiedPartition, signal: AbortSignal): Promise<void> {
+    this.#eras.set(formatPartition(given), await this.#erasOf(given, signal));
+    this.#unloaded.delete(formatPartition(given));
+  }
+
   /** A new era is stored before any of its records, so that they get the same versions and ids when redelivered. */
-  async #loadEras(given: GivenPartition & { readonly topicId: string }, signal: AbortSignal): Promise<void> {
+  async #erasOf(given: IdentifiedPartition, signal: AbortSignal): Promise<readonly Era[]> {
     const { topic, partition } = given;
     const pathOf = (number: number): string =>
       `/${LOGS_INDEX}/_doc/${encodeURIComponent(`${this.#settings.config['name'] ?? ''}+${topic}+${number}`)}`;
     const get = (number: number): Promise<HttpResponse> =>
       this.#request({ method: 'GET', path: pathOf(number) }, signal);
     const own = await get(partition);
-    if (own.status !== 404 && isDenied(own)) return this.#reportNoAccess(formatPartition(given), [], own);
+    if (own.status !== 404 && isDenied(own)) {
+      this.#reportNoAccess(formatPartition(given), [], own);
+      return this.#eras.get(formatPartition(given)) ?? [];
+    }
     const stored = logRecordIn(own);
     const first = stored === undefined && partition > 0 ? logRecordIn(await get(0)) : undefined;
     const current = currentRecord(given, { stored, first }, Date.now());
@@ -117,7 +143,7 @@ class ElasticsearchSinkTask implements SinkTask {
       if (isDenied(response)) this.#reportNoAccess(formatPartition(given), current.eras, response);
       else assertSuccess(response);
     }
-    this.#eras.set(formatPartition(given), current.eras);
+    return current.eras;
   }
 
   /** A user who may write only to the target indices can still run the sink, until offsets are known to be reused. */
