@@ -290,6 +290,8 @@ test('an unavailable partition fails the backup, keeps its copy, and does not st
   node = await nodes.start({ name: 'old', config: CONFIG });
   const partial = await command(['backup', 'create', directory], { bootstrap: node.bootstrap ?? '' });
   expect(partial).toMatchObject({ code: 1, err: expect.stringMatching(/Generation 2 is incomplete.*orders-1/) });
+  const listed = await command(['backup', 'list', directory], { bootstrap: node.bootstrap ?? '' });
+  expect(listed.err).toMatch(/^Generation 2 is incomplete.* 1 partition\.\n$/);
   const fresh = await nodes.start({ name: 'fresh', config: CONFIG });
   const restored = await command(['backup', 'restore', directory], { bootstrap: fresh.bootstrap ?? '' });
   expect(restored).toMatchObject({ code: 0, err: expect.stringContaining('orders-1 was unavailable') });

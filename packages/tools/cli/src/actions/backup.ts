@@ -64,6 +64,11 @@ export const list: Action<KeysFlag & { readonly topic?: string }> = async (conte
   const rows = generations.flatMap(({ number, takenAt, clusterId, version, topics: all }) => {
     const topics = all.filter(({ name }) => name === (flags.topic ?? name));
     if (flags.topic !== undefined && topics.length === 0) return [];
+    const missed = topics.flatMap(({ partitions }) => partitions).filter(({ wasUnavailable }) => wasUnavailable);
+    if (missed.length > 0)
+      context.note(
+        `Generation ${number} is incomplete: it lacks the newest records of ${count(missed.length, 'partition')}.`,
+      );
     const spans = topics.flatMap(({ ends, partitions }) =>
       ends.map((end, index) => end - (partitions[index]?.startOffset ?? 0)),
     );
