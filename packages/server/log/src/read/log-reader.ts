@@ -216,7 +216,9 @@ export class LogReader {
     const { logStartOffset } = this.options.state();
     // The segment was deleted after its batches were read.
     if (endOffset <= logStartOffset) throw this.outOfRange(endOffset - 1);
-    const aborted = await this.#fromDisk(endOffset, (storage) => loadAborted(storage, endOffset, logStartOffset));
+    const aborted = await this.#fromDisk(endOffset, (storage) =>
+      loadAborted(storage, endOffset, logStartOffset, this.options.tier()),
+    );
     this.#listed = { endOffset, aborted };
     return aborted;
   }

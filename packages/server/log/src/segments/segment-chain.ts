@@ -4,6 +4,7 @@
  * Segments are found by walking backwards from the last segment end. Each lists up to 128 segments, so few reads are
  * needed.
  */
+import { readBatchHeader } from '@barnabas/protocol';
 import { LogTransactions, outcomeOf } from '../append/log-transactions.js';
 import type { AbortedTransaction } from '../append/log-transactions.js';
 import { ActiveSegment } from './segments.js';
@@ -11,6 +12,7 @@ import type { SegmentSummary } from './segments.js';
 import type { SegmentEnd } from './segment-end.js';
 import { batchOf, contiguousBatches, CorruptEntry } from '../read/stored-batches.js';
 import type { LogStorage } from '../storage/log-storage.js';
+import type { StoredLogTier } from '../tier/log-tier.js';
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 
@@ -39,12 +41,13 @@ export async function loadSegments(
 
 /**
  * Loads the aborted transactions whose markers are in the segment that ends at the offset. If the list has to be
- * rebuilt, it may include transactions of earlier segments.
+ * rebuilt, it may include transactions of earlier segments. `tier` has the batches that are no longer local.
  */
 export async function loadAborted(
   storage: LogStorage,
   endOffset: number,
   logStartOffset: number,
+  tier: Pick<StoredLogTier, 'localStartOffset' | 'read'>,
 ): Promise<readonly AbortedTransaction[]> {
   const end = await storage.readSegmentEnd(endOffset);
   if (end !== undefined) return end.transactions?.aborted ?? [];
@@ -55,7 +58,21 @@ export async function loadAborted(
     before = await storage.readSegmentEnd(from);
   }
   const transactions = new LogTransactions(before?.transactions);
-  for await (const { header, bytes } of contiguousBatches(storage, from, endOffset)) {
+  for (const maxOffset = Math.min(endOffset, tier.localStartOffset); from < maxOffset; ) {
+    const { batches, nextOffset } = await tier.read({
+      offset: from,
+      maxOffset,
+      maxBytes: CHUNK_BYTES,
+      minOneBatch: true,
+    });
+    if (nextOffset === from) throw new CorruptEntry(from, 'tiered storage has no batch that ends within the segment');
+    for (const bytes of batches) {
+      const header = readBatchHeader(bytes);
+      transactions.appended(header, outcomeOf(header, bytes));
+    }
+    from = nextOffset;
+  }
+  for await (const { header, bytes } of from < endOffset ? contiguousBatches(storage, from, endOffset) : []) {
     transactions.appended(header, outcomeOf(header, bytes));
   }
   return transactions.closeSegment(endOffset, logStartOffset)?.aborted ?? [];

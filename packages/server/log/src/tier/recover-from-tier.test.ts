@@ -100,6 +100,26 @@ test('a recovered transaction stays aborted', async () => {
   expect(valuesOf((await log.read({ ...request, committedOnly: true })).batches)).toEqual([]);
 });
 
+test('the aborted transactions of a damaged segment end are found in tiered storage', async () => {
+  const log = await world.open(CONFIG);
+  const producer = { producerId: 77, producerEpoch: 0, baseSequence: 0, isTransactional: true };
+  log.appendAsFollower(batchOf(['aborted'], { ...producer, partitionLeaderEpoch: 0 }));
+  log.appendAsFollower(markerOf({ outcome: 'abort', baseOffset: 1, partitionLeaderEpoch: 0 }));
+  await fill(log, 10, 0);
+  await upload(log);
+  await world.stop();
+  const reopened = await world.open(CONFIG);
+  const disk = world.memory.disk(world.memory.locations().find((one) => one.endsWith(ORDERS.topicId)) ?? '');
+  // The first one only marks the log start.
+  const [, first] = disk?.written.range({ chunkBytes: 1 }) ?? [];
+  disk?.corrupt(first?.key ?? Buffer.alloc(0), (value) => value.fill(7, value.length - 2));
+  const request = { offset: 0, maxOffset: 1, maxBytes: 1000, minOneBatch: true, committedOnly: true };
+  expect(await reopened.read(request).then(({ batches, nextOffset }) => [valuesOf(batches), nextOffset])).toEqual([
+    [],
+    1,
+  ]);
+});
+
 test('records after a missing object are reported, and do not reappear later', async () => {
   const old = await lost.open(CONFIG);
   const values = (await fill(old, 20, 0)).slice(0, 3);
