@@ -209,6 +209,14 @@ describe('a client that resumes on a new stream', () => {
     expect(errorNameOf(() => one.heartbeat({ ...behind, incarnation: 0 }))).toBe('FENCED_MEMBER_EPOCH');
   });
 
+  test('a member whose rejoin the coordinator has lost does not keep the assignment of that rejoin', () => {
+    const one = new TestMember(createCoordinator(), 'one');
+    converge(one);
+    const owned = [{ topicId: 'forgotten', partition: 0 }];
+    expect(errorNameOf(() => one.heartbeat({ incarnation: 5, owned }))).toBe('FENCED_MEMBER_EPOCH');
+    expect(one.heartbeat({ incarnation: 5, owned: [] }).assignment?.partitions).toHaveLength(4);
+  });
+
   test('a resuming member is fenced if another member has owned one of its partitions in the meantime', () => {
     const { one, two, three, four, behind } = setUpLaggingClient();
     three.leave();

@@ -170,7 +170,11 @@ function updateMember(plan: Plan, request: HeartbeatRequest, context: Assignment
   const member = validMember(plan.find(request.groupId), request);
   checkMemberEpoch(member, request);
   const isChanged = describeTo(plan, request, descriptionOf(member, describedIn(request)), member);
-  return settle(plan, request, isChanged, reportOf(member, request), context);
+  const report = reportOf(member, request);
+  // The version of a new incarnation may come from records that the coordinator has lost.
+  const mayLackPartitions =
+    request.incarnation > member.incarnation && (request.owned?.length ?? Infinity) < member.assigned.size;
+  return settle(plan, mayLackPartitions ? { ...request, appliedVersion: -1 } : request, isChanged, report, context);
 }
 
 /** Reporting `ready` opts a member into takeover: until it is ready for a partition, a ready owner keeps it. */

@@ -48,10 +48,30 @@ export function checkIncarnation(member: MemberImage, { incarnation }: Pick<Hear
 /** An older epoch is accepted if the next response can convey everything that the member has missed. */
 export function checkMemberEpoch(member: MemberImage, request: HeartbeatRequest): void {
   const { memberEpoch, incarnation } = request;
+  if (hasForgottenAssignment(member, request)) {
+    throw new BarnabasError(
+      'FENCED_MEMBER_EPOCH',
+      `Member ${member.id} owns partitions that this coordinator has no record of assigning. Release all partitions and rejoin.`,
+      { memberEpoch, current: member.epoch },
+    );
+  }
   if (memberEpoch === member.epoch) return;
   const isTolerable = incarnation > member.incarnation ? hasMissedOnlyEpochBump : hasMissedResponse;
   if (memberEpoch < member.epoch && isTolerable(member, request)) return;
   throw fencedEpoch(member, memberEpoch);
+}
+
+/**
+ * A member that rejoined in a part of __consumer_offsets that has been lost can have the same epoch and version as its
+ * earlier incarnation, but other partitions. It would never be sent its assignment.
+ */
+function hasForgottenAssignment(
+  member: MemberImage,
+  { incarnation, appliedVersion, owned }: HeartbeatRequest,
+): boolean {
+  if (incarnation <= member.incarnation || appliedVersion !== member.assignmentVersion) return false;
+  const isKnown = (key: PartitionKey): boolean => member.assigned.has(key) || member.pendingRevocation.has(key);
+  return owned?.some((item) => !isKnown(partitionKey(item.topicId, item.partition))) === true;
 }
 
 /**
