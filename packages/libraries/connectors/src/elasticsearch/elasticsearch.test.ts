@@ -262,6 +262,20 @@ describe('reused offsets', () => {
     expect(server.logs.size).toBe(1);
   });
 
+  test.each([
+    ['its user has no rights on the index', [403]],
+    ['its user may not create the index', [404, 404, 403]],
+    ['the server does not create indices automatically', [404, 404, 404]],
+    ['the server has reached its shard limit', [404, 404, 400]],
+  ])('if %s, the sink warns and uses offsets as versions', async (_, statuses) => {
+    const { server, task, logged } = await stage();
+    server.failures.push(...statuses);
+    await task.open?.([ORIGINAL]);
+    await task.put([record(7, 'a', { n: 1 })]);
+    expect([...server.documents]).toEqual([['orders/a', { version: 7n, source: { n: 1 } }]]);
+    expect(logged).toEqual([expect.stringContaining('Create the index barnabas-sink-partitions')]);
+  });
+
   test('without access to its index, the sink warns, and fails if it knows that offsets are reused', async () => {
     const { server, task, logged } = await stage();
     server.forbidden = ['GET'];
