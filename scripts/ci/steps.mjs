@@ -187,7 +187,7 @@ const background = {
   ...simulation('transactions', 15, 40),
   ...simulation('queues', 15, 70),
   ...simulation('gateways', 6, 60),
-  ...simulation('careless', 10, 40),
+  ...simulation('careless', 8, 40),
   ...simulation('healing', 3, 6),
   ...simulation('stalls', 6, 40),
   ...simulation('repair', 10, 40),

@@ -58,7 +58,7 @@ export const FEATURE_BUGS: readonly CarelessBug[] = [
     description: 'compaction also removes the last value of a key',
     caughtBy: ['last-copy'],
     features: ['compaction'],
-    actions: ['reassign'],
+    actions: ['preferredElection'],
     logs: (logs) =>
       wrapEachLog(logs, (log) =>
         withOverrides(log, {
