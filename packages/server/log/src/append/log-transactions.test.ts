@@ -88,6 +88,25 @@ test('a segment’s list of aborted transactions is rebuilt if it is corrupt', a
   }
 });
 
+test('the list is also rebuilt for a segment that begins below the log start', async () => {
+  const config = { segmentBytes: 1000 };
+  let log = await world.open(config);
+  const fill = () => world.append(log, ['x'.repeat(1000)]).stable;
+  await fill();
+  world.append(log, ['deleted']);
+  write(log, 'aborted', 0);
+  end(log, 'abort', 1);
+  for (let count = 0; count < 3; count++) await fill();
+  await log.deleteRecordsBefore(2, permitFor(log));
+  log = await world.reopen(config);
+  const disk = world.memory.disk(ORDERS_LOCATION);
+  const ends = [...Array(10).keys()].filter((offset) => disk?.written.get(keyAt(offset)) !== undefined);
+  expect(ends[0]).toBe(1);
+  disk?.corrupt(keyAt(ends[1] ?? -1), (bytes) => bytes.fill(0, 5));
+  const read = await log.read({ offset: 2, maxBytes: 1e6, maxOffset: 3, minOneBatch: true, committedOnly: true });
+  expect([valuesOf(read.batches), read.nextOffset]).toEqual([[], 3]);
+});
+
 test('a read_committed read fails if its records and their aborted transaction list are deleted during the read', async () => {
   let log = await world.open(SMALL);
   write(log, 'aborted', 0);

@@ -41,7 +41,7 @@ export interface LogReaderOptions {
   readonly tail: LogTail;
   readonly timers: ServerTimers;
   readonly state: () => LogState;
-  readonly tier: () => Pick<StoredLogTier, 'localStartOffset' | 'read'>;
+  readonly tier: () => Pick<StoredLogTier, 'isUsed' | 'localStartOffset' | 'read'>;
   /** Everything below can be read from disk. */
   readonly writtenTo: () => number;
 }

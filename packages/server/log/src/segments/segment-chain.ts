@@ -47,7 +47,7 @@ export async function loadAborted(
   storage: LogStorage,
   endOffset: number,
   logStartOffset: number,
-  tier: Pick<StoredLogTier, 'localStartOffset' | 'read'>,
+  tier: Pick<StoredLogTier, 'isUsed' | 'localStartOffset' | 'read'>,
 ): Promise<readonly AbortedTransaction[]> {
   const end = await storage.readSegmentEnd(endOffset);
   if (end !== undefined) return end.transactions?.aborted ?? [];
@@ -58,7 +58,9 @@ export async function loadAborted(
     before = await storage.readSegmentEnd(from);
   }
   const transactions = new LogTransactions(before?.transactions);
-  for (const maxOffset = Math.min(endOffset, tier.localStartOffset); from < maxOffset; ) {
+  // The first segment may begin below the log start. Its local batches remain, but its first objects may not.
+  if (tier.isUsed) from = Math.max(from, logStartOffset);
+  for (const maxOffset = tier.isUsed ? Math.min(endOffset, tier.localStartOffset) : 0; from < maxOffset; ) {
     const { batches, nextOffset } = await tier.read({
       offset: from,
       maxOffset,
