@@ -6,18 +6,18 @@
  */
 import type { LogManager } from '@barnabas/log';
 import { toBarnabasError } from '@barnabas/protocol';
+import type { Cluster } from '../cluster/cluster.js';
 import type { RoleNode } from '../cluster/nodes/role-node.js';
 import type { SimulatedDisk } from '../disk/simulated-disk.js';
 import { withOverrides } from '../kernel/overrides.js';
 import type { Simulation } from '../kernel/simulation.js';
 import { Violation } from '../kernel/violation.js';
 import { isLiveLog } from './census.js';
-import type { CarelessWorld } from './world.js';
 
 const MIB = 1024 * 1024;
 
-export function shrinkDisks(world: CarelessWorld): void {
-  const { rng, brokers } = world;
+export function shrinkDisks(world: Cluster, brokers: readonly RoleNode[]): void {
+  const { rng } = world;
   for (const broker of brokers) {
     broker.disk.capacityBytes = rng.pick([3, 6, 12]) * MIB;
     const vary = (): void =>

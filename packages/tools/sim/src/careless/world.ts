@@ -85,7 +85,7 @@ export class CarelessWorld extends Cluster {
     this.#bucket = bucket;
     bucket.watch(this);
     if (features.includes('tiering')) scheduleRemoteOutages(this, bucket);
-    if (features.includes('smallDisks')) shrinkDisks(this);
+    if (features.includes('smallDisks')) shrinkDisks(this, this.brokers);
     this.destructionChecks.push((decision, name) => {
       if (decision.verdict === 'destroy') this.#onDestruction(name, decision);
       else this.counters.count(`set aside: ${decision.target.kind}`);
