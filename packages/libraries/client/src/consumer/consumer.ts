@@ -241,7 +241,9 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
     if (!Number.isSafeInteger(offset) || offset < 0) {
       throw new BarnabasError('INVALID_REQUEST', `An offset must be a non-negative integer, not ${offset}`);
     }
-    this.#find(partition).seek(offset);
+    const assigned = this.#find(partition);
+    this.#reading.earlier.remember(assigned);
+    assigned.seek(offset);
     this.#reading.changed();
   }
 
@@ -486,6 +488,7 @@ export class Consumer implements AsyncIterable<ConsumerRecord> {
 
   async #seekTo(partitions: readonly TopicPartition[], position: 'earliest' | 'latest'): Promise<void> {
     const targets = partitions.map((partition) => this.#find(partition));
+    for (const assigned of targets) this.#reading.earlier.remember(assigned);
     const seeks = targets.map((assigned) => assigned.beginSeek());
     const assignments = targets.map(({ topic, partition }) => ({ topic, partition, position }));
     const starts = await findStarts(this.#reading.lookup, assignments);

@@ -13,7 +13,7 @@ export class EarlierReads {
   /** By partition name, oldest first. */
   readonly #reads = new Map<string, { readonly topicId: string; readonly position: number }>();
 
-  /** Call it before the partition is unassigned, or its position is reset. */
+  /** Call it before the partition is unassigned, or its position is reset or moved by a seek. */
   remember({ topic, partition, topicId, position }: AssignedPartition): void {
     if (topicId === undefined || topicId === '' || position <= 0) return;
     const name = partitionName(topic, partition);

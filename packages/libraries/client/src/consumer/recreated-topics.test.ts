@@ -101,6 +101,10 @@ test.each(['subscribes', 'assigns'])(
     await until(() => reader.records.length === 10);
     await commit(5);
     expect(committed(0)).toBe(5);
+    own.pause([place]);
+    own.seek(place, 0);
+    await commit(4);
+    expect(committed(0)).toBe(4);
     await harness.run(own.close());
   },
 );
