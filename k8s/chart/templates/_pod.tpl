@@ -31,6 +31,9 @@ because the controllers are away would not help.
 {{- $verifiesPods := and $hasUsers (dig "serviceAccounts" "enabled" false $root.Values.auth) }}
 {{- /* Nodes reload this file. On controllers, only commands read it. */}}
 {{- $mountsUsers := and $root.Values.auth.enabled (ne .role "all-in-one") }}
+{{- /* Users in the role's own variables take precedence over the Secret. */}}
+{{- $hasOwnUsers := false }}
+{{- range $values.env }}{{ if eq .name "BARNABAS_BARNABAS_SASL_PLAIN_USERS" }}{{ $hasOwnUsers = true }}{{ end }}{{ end }}
 {{- /* The console reads its credentials for Connect at startup. */}}
 {{- $callsConnect := and $hasUsers $root.Values.connect.enabled (eq .role "gateway") }}
 {{- /* The root file system is read-only. A directory that the values already mount at /tmp takes precedence. */}}
@@ -114,7 +117,7 @@ spec:
         {{- .env | nindent 8 }}
         - name: BARNABAS_HTTP_HOST
           value: "::"
-        {{- if $hasUsers }}
+        {{- if and $hasUsers (not $hasOwnUsers) }}
         - name: BARNABAS_BARNABAS_SASL_PLAIN_USERS_LOCATION
           value: /etc/barnabas-users/users
         {{- end }}

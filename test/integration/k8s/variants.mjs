@@ -52,6 +52,23 @@ export const variants = {
       assert.match(text, /basicAuth:\s+username: \{ name: "scraper", key: username \}/);
     },
   },
+  'users-in-variables': {
+    values: [
+      ...['tls.enabled=true', 'tls.secretName=t', 'auth.enabled=true', 'auth.secretName=u'],
+      ...['gateway.env[0].name=BARNABAS_BARNABAS_SASL_PLAIN_USERS', 'gateway.env[0].value=alice:hush'],
+    ],
+    holds({ pods }) {
+      const readsFile = (role) =>
+        pods
+          .find(({ metadata }) => Object.values(metadata.labels).includes(role))
+          .spec.containers[0].env.some(({ name }) => name.endsWith('_PLAIN_USERS_LOCATION'));
+      assert.deepEqual(
+        [readsFile('broker'), readsFile('gateway')],
+        [true, false],
+        "a role's own users replace the file",
+      );
+    },
+  },
   'shrink-guards': {
     more: ['--api-versions', 'admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy'],
     holds({ all }) {
