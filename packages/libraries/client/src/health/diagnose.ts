@@ -115,7 +115,7 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
         severity: 'critical',
         text: `offline: writes fail (${unwritable[0]?.reason.message ?? ''})`,
         advice:
-          'free up space on the leaders\' disks, or repair the disks; see "barnabas topics describe --unavailable"',
+          'follow the remedy in the error, or free up space on the leaders\' disks or repair them; see "barnabas topics describe --unavailable"',
       },
     ),
     ...about(
