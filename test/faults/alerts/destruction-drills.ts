@@ -29,9 +29,11 @@ export const destructionDrills: readonly Drill[] = [
     },
     remedy: async (drillCluster, runbook) => {
       expectText(await runbook.run('barnabas cluster health', {}, true), 'stray logs');
-      const DIRECTORY = findLog(drillCluster.dataDir('b1'), UNKNOWN_LOG);
-      expectText(await runbook.run('barnabas log dump DIRECTORY --records', { DIRECTORY }), 'the last copy');
-      rmSync(DIRECTORY, { recursive: true });
+      const DIRECTORY = drillCluster.dataDir('b1');
+      const names = { NAME: path.basename(findLog(DIRECTORY, UNKNOWN_LOG)), DIRECTORY };
+      expectText(await runbook.run('barnabas copies list --data-dir DIRECTORY', names), names.NAME);
+      expectText(await runbook.run('barnabas copies dump --data-dir DIRECTORY NAME', names), 'the last copy');
+      await runbook.run('barnabas copies remove --data-dir DIRECTORY NAME --yes', names);
     },
   },
   {
