@@ -34,6 +34,7 @@ import { ConnectorTable, isActive, KEYS, StatusTable } from './stored-state.js';
 import type { StoredStatus } from './stored-state.js';
 import { taskId } from './task-assignment.js';
 import { Plugins } from './plugins.js';
+import { StatusWriter } from './status-writer.js';
 import { TaskSupervisor } from './task-supervisor.js';
 import type { DesiredTask } from './task-supervisor.js';
 
@@ -76,6 +77,7 @@ export class Worker {
   readonly #logger: Logger;
   readonly #members: Members;
   readonly #leader: Leader;
+  readonly #statusWriter: StatusWriter;
   readonly #topicWatch: Timer;
   readonly #tasks = new Map<string, TaskSupervisor>();
   /** Pending final status writes of stopped tasks, which other workers wait for. */
@@ -108,6 +110,7 @@ export class Worker {
     this.#logger = this.loggers.wrap(options.logger ?? silentLogger);
     this.connectors = new ConnectorTable(parts.connectorTable);
     this.status = new StatusTable(parts.statusTable);
+    this.#statusWriter = new StatusWriter(parts.statusTable, this.#environment.timers);
     const worker = `${options.address}#${randomId(this.#environment.random)}`;
     this.#members = options.isDistributed
       ? new GroupMembers({
@@ -207,6 +210,7 @@ export class Worker {
     this.#isClosed = true;
     this.#topicWatch.cancel();
     this.#secretWatch.cancel();
+    this.#statusWriter.stop();
     const closing = new AbortController();
     const ending = (async () => {
       await this.#leader.close();
@@ -347,10 +351,17 @@ export class Worker {
   #begin(id: string, task: DesiredTask): void {
     const { connector, task: number } = task.spec;
     const key = KEYS.taskStatus(connector, number);
+    const isShownAsActive = (): boolean => {
+      const stored = this.status.task(connector, number);
+      return stored?.worker === this.id && isActive(stored);
+    };
     const report = (status: Omit<StoredStatus, 'worker'> | null): Promise<void> =>
-      this.status.table
-        .put({ [key]: status === null ? null : { ...status, worker: this.id } })
-        .catch((error: unknown) => this.#log(task.spec, 'warn', `Failed to write task status: ${String(error)}`));
+      this.#statusWriter.write({
+        key,
+        status: status === null ? null : { ...status, worker: this.id },
+        isStillOwn: () => this.#tasks.has(id) || isShownAsActive(),
+        onError: (error) => this.#log(task.spec, 'warn', `Failed to write task status, retrying: ${String(error)}`),
+      });
     let reported = Promise.resolve();
     const topics = new Set(this.status.topics(connector));
     const supervisor = new TaskSupervisor(
