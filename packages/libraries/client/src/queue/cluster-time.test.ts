@@ -6,12 +6,15 @@ import { ClusterTime } from './cluster-time.js';
 const HOUR = 3_600_000;
 
 /** A node with a correct clock, and a client whose clock is an hour slow. */
-function clientOf(reportsTime: boolean) {
+function clientOf(reportsTime: boolean, responseMs = 0) {
   const environment = testEnvironment();
   const { clock } = environment;
   const right = (): number => clock.now() + HOUR;
-  const getMetadata = () =>
-    Promise.resolve(v1.GetMetadataResponse.create({ clusterId: 'c', timeMs: reportsTime ? right() : undefined }));
+  const getMetadata = () => {
+    const response = v1.GetMetadataResponse.create({ clusterId: 'c', timeMs: reportsTime ? right() : undefined });
+    environment.time.advance(responseMs);
+    return Promise.resolve(response);
+  };
   const channel = { client: () => ({ getMetadata }) } as unknown as Channel;
   const callAnyNode = <T>(run: (channel: Channel, options: object) => Promise<T>): Promise<T> => run(channel, {});
   return { environment, right, time: new ClusterTime({ environment, callAnyNode }) };
@@ -30,4 +33,10 @@ test('a queue computes delivery delays from the client’s clock if the server d
   const { environment, time } = clientOf(false);
   await time.ready(true);
   expect(time.now()).toBe(environment.clock.now());
+});
+
+test('a slow response with the server’s time does not shorten delivery delays', async () => {
+  const { right, time } = clientOf(true, 400);
+  await time.ready(true);
+  expect(time.now()).toBe(right());
 });

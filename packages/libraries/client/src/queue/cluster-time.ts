@@ -1,6 +1,7 @@
 /**
  * The current time by a node's clock, for delays that the cluster enforces, because the local clock may be wrong. It is
- * fetched on first use and refreshed periodically to correct for drift.
+ * fetched on first use and refreshed periodically to correct for drift. It may be ahead by the duration of that call,
+ * but never behind, so that no delay ends early.
  */
 import { v1 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
@@ -27,20 +28,23 @@ export class ClusterTime {
   /** Call `ready` first. */
   now(): number {
     const { clock } = this.router.environment;
-    return this.#clockOffsetMs === undefined ? clock.now() : Math.round(clock.monotonic() + this.#clockOffsetMs);
+    return this.#clockOffsetMs === undefined ? clock.now() : Math.ceil(clock.monotonic() + this.#clockOffsetMs);
   }
 
   async #fetchTime(): Promise<void> {
     const { clock } = this.router.environment;
-    const startedMs = clock.monotonic();
-    this.#requestedAtMs = startedMs;
+    this.#requestedAtMs = clock.monotonic();
+    let sentAtMs = this.#requestedAtMs;
     try {
       const { timeMs } = await this.router.callAnyNode(
-        (channel, call) => channel.client(v1.MetadataServiceDefinition).getMetadata(REQUEST, call),
+        (channel, call) => {
+          sentAtMs = clock.monotonic();
+          return channel.client(v1.MetadataServiceDefinition).getMetadata(REQUEST, call);
+        },
         { timeoutMs: TIMEOUT_MS },
       );
       // Older nodes do not report their time.
-      if (timeMs !== undefined) this.#clockOffsetMs = timeMs - (startedMs + clock.monotonic()) / 2;
+      if (timeMs !== undefined) this.#clockOffsetMs = timeMs - sentAtMs;
     } catch {
       // Fall back to the local clock. The next record triggers another attempt.
       this.#requestedAtMs = -Infinity;
