@@ -4,9 +4,11 @@ package jsoncodec
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"unicode"
@@ -75,8 +77,8 @@ func (l *layout) candidates(t reflect.Type, index []int, outer []reflect.Type) (
 		if base.Kind() == reflect.Pointer {
 			base = base.Elem()
 		}
-		if strings.ContainsFunc(tag[0], isInvalidInName) {
-			tag[0] = ""
+		if strings.ContainsFunc(tag[0], isUnusualInName) {
+			tag[0] = writtenName(tag[0])
 		}
 		isEmbedded := field.Anonymous && base.Kind() == reflect.Struct
 		switch {
@@ -104,7 +106,23 @@ func (l *layout) candidates(t reflect.Type, index []int, outer []reflect.Type) (
 	return members
 }
 
-// isInvalidInName reports the characters for which encoding/json ignores the name in a tag.
-func isInvalidInName(character rune) bool {
+// writtenName returns the name that encoding/json takes from a tag, or "" if it ignores it. Go releases differ in that.
+func writtenName(name string) string {
+	probe := reflect.StructField{Name: "Probe", Type: reflect.TypeFor[int](), Tag: reflect.StructTag("json:" + strconv.Quote(name))}
+	data, err := json.Marshal(reflect.New(reflect.StructOf([]reflect.StructField{probe})).Interface())
+	var written map[string]int
+	if err != nil || json.Unmarshal(data, &written) != nil {
+		return ""
+	}
+	for key := range written {
+		if key != probe.Name {
+			return key
+		}
+	}
+	return ""
+}
+
+// isUnusualInName reports the characters for which encoding/json may ignore the name in a tag.
+func isUnusualInName(character rune) bool {
 	return !unicode.IsLetter(character) && !unicode.IsDigit(character) && !strings.ContainsRune("!#$%&()*+-./:;<=>?@[]^_{|}~ ", character)
 }
