@@ -22,6 +22,7 @@ const edgeBase = [
 
 /** The edges that a node runs. Only the node's list of edges imports them. */
 const nodeEdges = {
+  'packages/front-ends/edge-calls': [...edgeBase, 'packages/libraries/schemas'],
   'packages/front-ends/edge-console': [
     ...edgeBase,
     'packages/server/metadata',

@@ -545,8 +545,15 @@ type ShareGroupSettings struct {
 	// Maximum unacknowledged records per partition, across all of the group's consumers. Default: the broker's
 	// group.share.partition.max.record.locks.
 	PartitionMaxRecordLocks *int32 `protobuf:"varint,10,opt,name=partition_max_record_locks,json=partitionMaxRecordLocks,proto3,oneof" json:"partition_max_record_locks,omitempty"`
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// Only in the operator's configuration: no records are delivered. Consumers stay connected, and can acknowledge the
+	// records that they hold.
+	Paused *bool `protobuf:"varint,11,opt,name=paused,proto3,oneof" json:"paused,omitempty"`
+	// Maximum deliveries per second, across all of the group's consumers. Default: no limit.
+	MaxRecordsPerSecond *float64 `protobuf:"fixed64,12,opt,name=max_records_per_second,json=maxRecordsPerSecond,proto3,oneof" json:"max_records_per_second,omitempty"`
+	// Only matching records are delivered. The group counts the others as finished. Default: all records.
+	Filter        *RecordFilter `protobuf:"bytes,13,opt,name=filter,proto3,oneof" json:"filter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShareGroupSettings) Reset() {
@@ -649,6 +656,27 @@ func (x *ShareGroupSettings) GetPartitionMaxRecordLocks() int32 {
 	return 0
 }
 
+func (x *ShareGroupSettings) GetPaused() bool {
+	if x != nil && x.Paused != nil {
+		return *x.Paused
+	}
+	return false
+}
+
+func (x *ShareGroupSettings) GetMaxRecordsPerSecond() float64 {
+	if x != nil && x.MaxRecordsPerSecond != nil {
+		return *x.MaxRecordsPerSecond
+	}
+	return 0
+}
+
+func (x *ShareGroupSettings) GetFilter() *RecordFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
 // Acknowledges records of one partition, all with the same outcome.
 type ShareAcknowledge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -665,7 +693,15 @@ type ShareAcknowledge struct {
 	// With REJECT and RELEASE: the reason to put in the dead letter's headers. Truncated to 1000 characters.
 	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Further acknowledgements, which are applied after this one. Allowed only if `started` has `accepts_more`.
-	More          *ShareAcknowledgements `protobuf:"bytes,7,opt,name=more,proto3,oneof" json:"more,omitempty"`
+	More *ShareAcknowledgements `protobuf:"bytes,7,opt,name=more,proto3,oneof" json:"more,omitempty"`
+	// With RELEASE: redeliver after this many milliseconds instead of the group's backoff. At most 7 days.
+	RetryDelayMs *int64 `protobuf:"varint,8,opt,name=retry_delay_ms,json=retryDelayMs,proto3,oneof" json:"retry_delay_ms,omitempty"`
+	// With RELEASE: the consumer could not try the records, so this delivery does not count as an attempt. They are
+	// redelivered immediately, unless `retry_delay_ms` is set.
+	Unattempted *bool `protobuf:"varint,9,opt,name=unattempted,proto3,oneof" json:"unattempted,omitempty"`
+	// With REJECT and RELEASE: a short code for the failure, such as NOT_FOUND. If the record is a request and is not
+	// delivered again, its caller receives the code with `reason`. Truncated to 100 characters.
+	FailureCode   *string `protobuf:"bytes,10,opt,name=failure_code,json=failureCode,proto3,oneof" json:"failure_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -747,6 +783,27 @@ func (x *ShareAcknowledge) GetMore() *ShareAcknowledgements {
 		return x.More
 	}
 	return nil
+}
+
+func (x *ShareAcknowledge) GetRetryDelayMs() int64 {
+	if x != nil && x.RetryDelayMs != nil {
+		return *x.RetryDelayMs
+	}
+	return 0
+}
+
+func (x *ShareAcknowledge) GetUnattempted() bool {
+	if x != nil && x.Unattempted != nil {
+		return *x.Unattempted
+	}
+	return false
+}
+
+func (x *ShareAcknowledge) GetFailureCode() string {
+	if x != nil && x.FailureCode != nil {
+		return *x.FailureCode
+	}
+	return ""
 }
 
 // Acknowledgements that share a message. A message can have 1,000 acknowledgements and 10,000 offsets.
@@ -2668,7 +2725,7 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"partitions\x18\x02 \x03(\v2\x1c.barnabas.v1.TopicPartitionsR\n" +
 	"partitions\"\f\n" +
 	"\n" +
-	"ShareDrain\"\xc1\x05\n" +
+	"ShareDrain\"\x81\a\n" +
 	"\x12ShareGroupSettings\x120\n" +
 	"\x14delivery_count_limit\x18\x01 \x01(\x05R\x12deliveryCountLimit\x125\n" +
 	"\x17record_lock_duration_ms\x18\x02 \x01(\x05R\x14recordLockDurationMs\x12-\n" +
@@ -2680,11 +2737,17 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\x1dauto_offset_reset_duration_ms\x18\b \x01(\x03H\x01R\x19autoOffsetResetDurationMs\x88\x01\x01\x12I\n" +
 	"\x0fisolation_level\x18\t \x01(\x0e2\x1b.barnabas.v1.IsolationLevelH\x02R\x0eisolationLevel\x88\x01\x01\x12@\n" +
 	"\x1apartition_max_record_locks\x18\n" +
-	" \x01(\x05H\x03R\x17partitionMaxRecordLocks\x88\x01\x01B\x13\n" +
+	" \x01(\x05H\x03R\x17partitionMaxRecordLocks\x88\x01\x01\x12\x1b\n" +
+	"\x06paused\x18\v \x01(\bH\x04R\x06paused\x88\x01\x01\x128\n" +
+	"\x16max_records_per_second\x18\f \x01(\x01H\x05R\x13maxRecordsPerSecond\x88\x01\x01\x126\n" +
+	"\x06filter\x18\r \x01(\v2\x19.barnabas.v1.RecordFilterH\x06R\x06filter\x88\x01\x01B\x13\n" +
 	"\x11_retry_backoff_msB \n" +
 	"\x1e_auto_offset_reset_duration_msB\x12\n" +
 	"\x10_isolation_levelB\x1d\n" +
-	"\x1b_partition_max_record_locks\"\x97\x02\n" +
+	"\x1b_partition_max_record_locksB\t\n" +
+	"\a_pausedB\x19\n" +
+	"\x17_max_records_per_secondB\t\n" +
+	"\a_filter\"\xc5\x03\n" +
 	"\x10ShareAcknowledge\x12%\n" +
 	"\x0ecorrelation_id\x18\x01 \x01(\x04R\rcorrelationId\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
@@ -2692,8 +2755,15 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\aoffsets\x18\x04 \x03(\x03R\aoffsets\x120\n" +
 	"\x04type\x18\x05 \x01(\x0e2\x1c.barnabas.v1.AcknowledgeTypeR\x04type\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12;\n" +
-	"\x04more\x18\a \x01(\v2\".barnabas.v1.ShareAcknowledgementsH\x00R\x04more\x88\x01\x01B\a\n" +
-	"\x05_more\"b\n" +
+	"\x04more\x18\a \x01(\v2\".barnabas.v1.ShareAcknowledgementsH\x00R\x04more\x88\x01\x01\x12)\n" +
+	"\x0eretry_delay_ms\x18\b \x01(\x03H\x01R\fretryDelayMs\x88\x01\x01\x12%\n" +
+	"\vunattempted\x18\t \x01(\bH\x02R\vunattempted\x88\x01\x01\x12&\n" +
+	"\ffailure_code\x18\n" +
+	" \x01(\tH\x03R\vfailureCode\x88\x01\x01B\a\n" +
+	"\x05_moreB\x11\n" +
+	"\x0f_retry_delay_msB\x0e\n" +
+	"\f_unattemptedB\x0f\n" +
+	"\r_failure_code\"b\n" +
 	"\x15ShareAcknowledgements\x12I\n" +
 	"\x10acknowledgements\x18\x01 \x03(\v2\x1d.barnabas.v1.ShareAcknowledgeR\x10acknowledgements\"\xcc\x02\n" +
 	"\x14ShareConsumeResponse\x125\n" +
@@ -2902,8 +2972,9 @@ var file_barnabas_v1_share_service_proto_goTypes = []any{
 	(*WriteShareGroupStateResponse)(nil),   // 39: barnabas.v1.WriteShareGroupStateResponse
 	(*TopicPartitions)(nil),                // 40: barnabas.v1.TopicPartitions
 	(IsolationLevel)(0),                    // 41: barnabas.v1.IsolationLevel
-	(*ConsumedRecord)(nil),                 // 42: barnabas.v1.ConsumedRecord
-	(*Error)(nil),                          // 43: barnabas.v1.Error
+	(*RecordFilter)(nil),                   // 42: barnabas.v1.RecordFilter
+	(*ConsumedRecord)(nil),                 // 43: barnabas.v1.ConsumedRecord
+	(*Error)(nil),                          // 44: barnabas.v1.Error
 }
 var file_barnabas_v1_share_service_proto_depIdxs = []int32{
 	4,  // 0: barnabas.v1.ShareConsumeRequest.start:type_name -> barnabas.v1.ShareStart
@@ -2915,61 +2986,62 @@ var file_barnabas_v1_share_service_proto_depIdxs = []int32{
 	0,  // 6: barnabas.v1.ShareGroupSettings.order:type_name -> barnabas.v1.ShareOrder
 	1,  // 7: barnabas.v1.ShareGroupSettings.auto_offset_reset:type_name -> barnabas.v1.ShareOffsetReset
 	41, // 8: barnabas.v1.ShareGroupSettings.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	2,  // 9: barnabas.v1.ShareAcknowledge.type:type_name -> barnabas.v1.AcknowledgeType
-	9,  // 10: barnabas.v1.ShareAcknowledge.more:type_name -> barnabas.v1.ShareAcknowledgements
-	8,  // 11: barnabas.v1.ShareAcknowledgements.acknowledgements:type_name -> barnabas.v1.ShareAcknowledge
-	11, // 12: barnabas.v1.ShareConsumeResponse.started:type_name -> barnabas.v1.ShareStarted
-	12, // 13: barnabas.v1.ShareConsumeResponse.records:type_name -> barnabas.v1.SharedRecords
-	14, // 14: barnabas.v1.ShareConsumeResponse.acknowledged:type_name -> barnabas.v1.ShareAcknowledged
-	13, // 15: barnabas.v1.SharedRecords.records:type_name -> barnabas.v1.SharedRecord
-	42, // 16: barnabas.v1.SharedRecord.record:type_name -> barnabas.v1.ConsumedRecord
-	43, // 17: barnabas.v1.ShareAcknowledged.error:type_name -> barnabas.v1.Error
-	15, // 18: barnabas.v1.ShareAcknowledged.more:type_name -> barnabas.v1.ShareAcknowledgementResults
-	14, // 19: barnabas.v1.ShareAcknowledgementResults.results:type_name -> barnabas.v1.ShareAcknowledged
-	18, // 20: barnabas.v1.ListShareGroupsResponse.groups:type_name -> barnabas.v1.ListedShareGroup
-	43, // 21: barnabas.v1.ListShareGroupsResponse.errors:type_name -> barnabas.v1.Error
-	21, // 22: barnabas.v1.DescribeShareGroupsResponse.groups:type_name -> barnabas.v1.DescribedShareGroup
-	7,  // 23: barnabas.v1.DescribedShareGroup.settings:type_name -> barnabas.v1.ShareGroupSettings
-	22, // 24: barnabas.v1.DescribedShareGroup.members:type_name -> barnabas.v1.ShareGroupMember
-	23, // 25: barnabas.v1.DescribedShareGroup.partitions:type_name -> barnabas.v1.ShareGroupPartition
-	43, // 26: barnabas.v1.DescribedShareGroup.error:type_name -> barnabas.v1.Error
-	7,  // 27: barnabas.v1.DescribedShareGroup.config:type_name -> barnabas.v1.ShareGroupSettings
-	25, // 28: barnabas.v1.AlterShareGroupOffsetsRequest.offsets:type_name -> barnabas.v1.ShareGroupOffset
-	43, // 29: barnabas.v1.AlterShareGroupOffsetsResponse.error:type_name -> barnabas.v1.Error
-	7,  // 30: barnabas.v1.AlterShareGroupConfigRequest.config:type_name -> barnabas.v1.ShareGroupSettings
-	43, // 31: barnabas.v1.AlterShareGroupConfigResponse.error:type_name -> barnabas.v1.Error
-	31, // 32: barnabas.v1.DeleteShareGroupsResponse.groups:type_name -> barnabas.v1.DeletedShareGroup
-	43, // 33: barnabas.v1.DeletedShareGroup.error:type_name -> barnabas.v1.Error
-	34, // 34: barnabas.v1.ReadShareGroupStateResponse.state:type_name -> barnabas.v1.ShareGroupState
-	43, // 35: barnabas.v1.ReadShareGroupStateResponse.error:type_name -> barnabas.v1.Error
-	7,  // 36: barnabas.v1.ShareGroupState.settings:type_name -> barnabas.v1.ShareGroupSettings
-	7,  // 37: barnabas.v1.ShareGroupState.config:type_name -> barnabas.v1.ShareGroupSettings
-	35, // 38: barnabas.v1.ShareGroupState.partitions:type_name -> barnabas.v1.ShareGroupPartitionState
-	36, // 39: barnabas.v1.ShareGroupPartitionState.pages:type_name -> barnabas.v1.ShareGroupPage
-	37, // 40: barnabas.v1.ShareGroupPage.tries:type_name -> barnabas.v1.ShareGroupTry
-	34, // 41: barnabas.v1.WriteShareGroupStateRequest.state:type_name -> barnabas.v1.ShareGroupState
-	43, // 42: barnabas.v1.WriteShareGroupStateResponse.error:type_name -> barnabas.v1.Error
-	3,  // 43: barnabas.v1.ShareService.ShareConsume:input_type -> barnabas.v1.ShareConsumeRequest
-	16, // 44: barnabas.v1.ShareService.ListShareGroups:input_type -> barnabas.v1.ListShareGroupsRequest
-	19, // 45: barnabas.v1.ShareService.DescribeShareGroups:input_type -> barnabas.v1.DescribeShareGroupsRequest
-	24, // 46: barnabas.v1.ShareService.AlterShareGroupOffsets:input_type -> barnabas.v1.AlterShareGroupOffsetsRequest
-	27, // 47: barnabas.v1.ShareService.AlterShareGroupConfig:input_type -> barnabas.v1.AlterShareGroupConfigRequest
-	29, // 48: barnabas.v1.ShareService.DeleteShareGroups:input_type -> barnabas.v1.DeleteShareGroupsRequest
-	32, // 49: barnabas.v1.ShareService.ReadShareGroupState:input_type -> barnabas.v1.ReadShareGroupStateRequest
-	38, // 50: barnabas.v1.ShareService.WriteShareGroupState:input_type -> barnabas.v1.WriteShareGroupStateRequest
-	10, // 51: barnabas.v1.ShareService.ShareConsume:output_type -> barnabas.v1.ShareConsumeResponse
-	17, // 52: barnabas.v1.ShareService.ListShareGroups:output_type -> barnabas.v1.ListShareGroupsResponse
-	20, // 53: barnabas.v1.ShareService.DescribeShareGroups:output_type -> barnabas.v1.DescribeShareGroupsResponse
-	26, // 54: barnabas.v1.ShareService.AlterShareGroupOffsets:output_type -> barnabas.v1.AlterShareGroupOffsetsResponse
-	28, // 55: barnabas.v1.ShareService.AlterShareGroupConfig:output_type -> barnabas.v1.AlterShareGroupConfigResponse
-	30, // 56: barnabas.v1.ShareService.DeleteShareGroups:output_type -> barnabas.v1.DeleteShareGroupsResponse
-	33, // 57: barnabas.v1.ShareService.ReadShareGroupState:output_type -> barnabas.v1.ReadShareGroupStateResponse
-	39, // 58: barnabas.v1.ShareService.WriteShareGroupState:output_type -> barnabas.v1.WriteShareGroupStateResponse
-	51, // [51:59] is the sub-list for method output_type
-	43, // [43:51] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	42, // 9: barnabas.v1.ShareGroupSettings.filter:type_name -> barnabas.v1.RecordFilter
+	2,  // 10: barnabas.v1.ShareAcknowledge.type:type_name -> barnabas.v1.AcknowledgeType
+	9,  // 11: barnabas.v1.ShareAcknowledge.more:type_name -> barnabas.v1.ShareAcknowledgements
+	8,  // 12: barnabas.v1.ShareAcknowledgements.acknowledgements:type_name -> barnabas.v1.ShareAcknowledge
+	11, // 13: barnabas.v1.ShareConsumeResponse.started:type_name -> barnabas.v1.ShareStarted
+	12, // 14: barnabas.v1.ShareConsumeResponse.records:type_name -> barnabas.v1.SharedRecords
+	14, // 15: barnabas.v1.ShareConsumeResponse.acknowledged:type_name -> barnabas.v1.ShareAcknowledged
+	13, // 16: barnabas.v1.SharedRecords.records:type_name -> barnabas.v1.SharedRecord
+	43, // 17: barnabas.v1.SharedRecord.record:type_name -> barnabas.v1.ConsumedRecord
+	44, // 18: barnabas.v1.ShareAcknowledged.error:type_name -> barnabas.v1.Error
+	15, // 19: barnabas.v1.ShareAcknowledged.more:type_name -> barnabas.v1.ShareAcknowledgementResults
+	14, // 20: barnabas.v1.ShareAcknowledgementResults.results:type_name -> barnabas.v1.ShareAcknowledged
+	18, // 21: barnabas.v1.ListShareGroupsResponse.groups:type_name -> barnabas.v1.ListedShareGroup
+	44, // 22: barnabas.v1.ListShareGroupsResponse.errors:type_name -> barnabas.v1.Error
+	21, // 23: barnabas.v1.DescribeShareGroupsResponse.groups:type_name -> barnabas.v1.DescribedShareGroup
+	7,  // 24: barnabas.v1.DescribedShareGroup.settings:type_name -> barnabas.v1.ShareGroupSettings
+	22, // 25: barnabas.v1.DescribedShareGroup.members:type_name -> barnabas.v1.ShareGroupMember
+	23, // 26: barnabas.v1.DescribedShareGroup.partitions:type_name -> barnabas.v1.ShareGroupPartition
+	44, // 27: barnabas.v1.DescribedShareGroup.error:type_name -> barnabas.v1.Error
+	7,  // 28: barnabas.v1.DescribedShareGroup.config:type_name -> barnabas.v1.ShareGroupSettings
+	25, // 29: barnabas.v1.AlterShareGroupOffsetsRequest.offsets:type_name -> barnabas.v1.ShareGroupOffset
+	44, // 30: barnabas.v1.AlterShareGroupOffsetsResponse.error:type_name -> barnabas.v1.Error
+	7,  // 31: barnabas.v1.AlterShareGroupConfigRequest.config:type_name -> barnabas.v1.ShareGroupSettings
+	44, // 32: barnabas.v1.AlterShareGroupConfigResponse.error:type_name -> barnabas.v1.Error
+	31, // 33: barnabas.v1.DeleteShareGroupsResponse.groups:type_name -> barnabas.v1.DeletedShareGroup
+	44, // 34: barnabas.v1.DeletedShareGroup.error:type_name -> barnabas.v1.Error
+	34, // 35: barnabas.v1.ReadShareGroupStateResponse.state:type_name -> barnabas.v1.ShareGroupState
+	44, // 36: barnabas.v1.ReadShareGroupStateResponse.error:type_name -> barnabas.v1.Error
+	7,  // 37: barnabas.v1.ShareGroupState.settings:type_name -> barnabas.v1.ShareGroupSettings
+	7,  // 38: barnabas.v1.ShareGroupState.config:type_name -> barnabas.v1.ShareGroupSettings
+	35, // 39: barnabas.v1.ShareGroupState.partitions:type_name -> barnabas.v1.ShareGroupPartitionState
+	36, // 40: barnabas.v1.ShareGroupPartitionState.pages:type_name -> barnabas.v1.ShareGroupPage
+	37, // 41: barnabas.v1.ShareGroupPage.tries:type_name -> barnabas.v1.ShareGroupTry
+	34, // 42: barnabas.v1.WriteShareGroupStateRequest.state:type_name -> barnabas.v1.ShareGroupState
+	44, // 43: barnabas.v1.WriteShareGroupStateResponse.error:type_name -> barnabas.v1.Error
+	3,  // 44: barnabas.v1.ShareService.ShareConsume:input_type -> barnabas.v1.ShareConsumeRequest
+	16, // 45: barnabas.v1.ShareService.ListShareGroups:input_type -> barnabas.v1.ListShareGroupsRequest
+	19, // 46: barnabas.v1.ShareService.DescribeShareGroups:input_type -> barnabas.v1.DescribeShareGroupsRequest
+	24, // 47: barnabas.v1.ShareService.AlterShareGroupOffsets:input_type -> barnabas.v1.AlterShareGroupOffsetsRequest
+	27, // 48: barnabas.v1.ShareService.AlterShareGroupConfig:input_type -> barnabas.v1.AlterShareGroupConfigRequest
+	29, // 49: barnabas.v1.ShareService.DeleteShareGroups:input_type -> barnabas.v1.DeleteShareGroupsRequest
+	32, // 50: barnabas.v1.ShareService.ReadShareGroupState:input_type -> barnabas.v1.ReadShareGroupStateRequest
+	38, // 51: barnabas.v1.ShareService.WriteShareGroupState:input_type -> barnabas.v1.WriteShareGroupStateRequest
+	10, // 52: barnabas.v1.ShareService.ShareConsume:output_type -> barnabas.v1.ShareConsumeResponse
+	17, // 53: barnabas.v1.ShareService.ListShareGroups:output_type -> barnabas.v1.ListShareGroupsResponse
+	20, // 54: barnabas.v1.ShareService.DescribeShareGroups:output_type -> barnabas.v1.DescribeShareGroupsResponse
+	26, // 55: barnabas.v1.ShareService.AlterShareGroupOffsets:output_type -> barnabas.v1.AlterShareGroupOffsetsResponse
+	28, // 56: barnabas.v1.ShareService.AlterShareGroupConfig:output_type -> barnabas.v1.AlterShareGroupConfigResponse
+	30, // 57: barnabas.v1.ShareService.DeleteShareGroups:output_type -> barnabas.v1.DeleteShareGroupsResponse
+	33, // 58: barnabas.v1.ShareService.ReadShareGroupState:output_type -> barnabas.v1.ReadShareGroupStateResponse
+	39, // 59: barnabas.v1.ShareService.WriteShareGroupState:output_type -> barnabas.v1.WriteShareGroupStateResponse
+	52, // [52:60] is the sub-list for method output_type
+	44, // [44:52] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_share_service_proto_init() }

@@ -26,6 +26,7 @@ export * from './restore-link-name.js';
 export * from './retained-offsets.js';
 export * from './consumer-protocol.js';
 export * from './record-json.js';
+export * from './request-headers.js';
 export * from './request-producer-ids.js';
 export * from '@barnabas/common/retry-after';
 export {

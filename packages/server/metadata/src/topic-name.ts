@@ -22,8 +22,11 @@ export function isInternalTopic(name: string): boolean {
 /** The topic that stores the definitions of SQL streams and tables (docs/sql.md). */
 export const SQL_TOPIC = '_sql';
 
+/** The topic that stores push subscriptions and registered services (docs/durable-calls.md). */
+export const CALLS_TOPIC = '_barnabas_calls';
+
 export function isSystemTopic(name: string): boolean {
-  return isInternalTopic(name) || name === SCHEMAS_TOPIC || name === SQL_TOPIC;
+  return isInternalTopic(name) || name === SCHEMAS_TOPIC || name === SQL_TOPIC || name === CALLS_TOPIC;
 }
 
 /** The topic whose ACLs govern a registry subject: `orders` for `orders-value`, or else the subject's own name. */

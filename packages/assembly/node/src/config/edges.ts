@@ -1,6 +1,7 @@
 /** The list of edges: the optional features that gateways serve besides the log. No other file imports an edge. */
 import type { KeyDescription } from '@barnabas/common/config';
 import type { EdgeDefinition } from '@barnabas/edge';
+import { callsEdge } from '@barnabas/edge-calls';
 import { consoleEdge } from '@barnabas/edge-console';
 import { httpApiEdge } from '@barnabas/edge-http';
 import { otlpEdge } from '@barnabas/edge-otlp';
@@ -9,7 +10,15 @@ import { schemasEdge } from '@barnabas/edge-schemas';
 import { sqlEdge } from '@barnabas/edge-sql';
 import { gatewayConfig } from '@barnabas/gateway/config';
 
-export const EDGES: readonly EdgeDefinition[] = [consoleEdge, httpApiEdge, schemasEdge, otlpEdge, scalerEdge, sqlEdge];
+export const EDGES: readonly EdgeDefinition[] = [
+  consoleEdge,
+  httpApiEdge,
+  schemasEdge,
+  otlpEdge,
+  scalerEdge,
+  sqlEdge,
+  callsEdge,
+];
 
 const definitions = [gatewayConfig, ...EDGES.map(({ config }) => config)];
 

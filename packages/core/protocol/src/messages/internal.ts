@@ -1,5 +1,6 @@
 /** The API between services, package barnabas.internal.v1. */
 export * from '../gen/barnabas/internal/v1/audit_service.js';
+export * from '../gen/barnabas/internal/v1/call_record.js';
 export * from '../gen/barnabas/internal/v1/controller_service.js';
 export * from '../gen/barnabas/internal/v1/group_record.js';
 export * from '../gen/barnabas/internal/v1/metadata_record.js';

@@ -2,6 +2,7 @@
 export * from '../gen/barnabas/v1/admin_service.js';
 export * from '../gen/barnabas/v1/authentication_service.js';
 export * from '../gen/barnabas/v1/authorization_service.js';
+export * from '../gen/barnabas/v1/call_service.js';
 export * from '../gen/barnabas/v1/delegation_token_service.js';
 export * from '../gen/barnabas/v1/error.js';
 export * from '../gen/barnabas/v1/group_service.js';

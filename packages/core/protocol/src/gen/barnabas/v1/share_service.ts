@@ -9,7 +9,7 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { TopicPartitions } from "./admin_service.js";
 import { Error } from "./error.js";
-import { ConsumedRecord, IsolationLevel } from "./record.js";
+import { ConsumedRecord, IsolationLevel, RecordFilter } from "./record.js";
 
 /** The order in which records are delivered. */
 export enum ShareOrder {
@@ -161,7 +161,22 @@ export interface ShareGroupSettings {
    * Maximum unacknowledged records per partition, across all of the group's consumers. Default: the broker's
    * group.share.partition.max.record.locks.
    */
-  partitionMaxRecordLocks?: number | undefined;
+  partitionMaxRecordLocks?:
+    | number
+    | undefined;
+  /**
+   * Only in the operator's configuration: no records are delivered. Consumers stay connected, and can acknowledge the
+   * records that they hold.
+   */
+  paused?:
+    | boolean
+    | undefined;
+  /** Maximum deliveries per second, across all of the group's consumers. Default: no limit. */
+  maxRecordsPerSecond?:
+    | number
+    | undefined;
+  /** Only matching records are delivered. The group counts the others as finished. Default: all records. */
+  filter?: RecordFilter | undefined;
 }
 
 /** Acknowledges records of one partition, all with the same outcome. */
@@ -179,7 +194,25 @@ export interface ShareAcknowledge {
   /** With REJECT and RELEASE: the reason to put in the dead letter's headers. Truncated to 1000 characters. */
   reason: string;
   /** Further acknowledgements, which are applied after this one. Allowed only if `started` has `accepts_more`. */
-  more?: ShareAcknowledgements | undefined;
+  more?:
+    | ShareAcknowledgements
+    | undefined;
+  /** With RELEASE: redeliver after this many milliseconds instead of the group's backoff. At most 7 days. */
+  retryDelayMs?:
+    | number
+    | undefined;
+  /**
+   * With RELEASE: the consumer could not try the records, so this delivery does not count as an attempt. They are
+   * redelivered immediately, unless `retry_delay_ms` is set.
+   */
+  unattempted?:
+    | boolean
+    | undefined;
+  /**
+   * With REJECT and RELEASE: a short code for the failure, such as NOT_FOUND. If the record is a request and is not
+   * delivered again, its caller receives the code with `reason`. Truncated to 100 characters.
+   */
+  failureCode?: string | undefined;
 }
 
 /** Acknowledgements that share a message. A message can have 1,000 acknowledgements and 10,000 offsets. */
@@ -808,6 +841,9 @@ function createBaseShareGroupSettings(): ShareGroupSettings {
     autoOffsetResetDurationMs: undefined,
     isolationLevel: undefined,
     partitionMaxRecordLocks: undefined,
+    paused: undefined,
+    maxRecordsPerSecond: undefined,
+    filter: undefined,
   };
 }
 
@@ -842,6 +878,15 @@ export const ShareGroupSettings = {
     }
     if (message.partitionMaxRecordLocks !== undefined) {
       writer.uint32(80).int32(message.partitionMaxRecordLocks);
+    }
+    if (message.paused !== undefined) {
+      writer.uint32(88).bool(message.paused);
+    }
+    if (message.maxRecordsPerSecond !== undefined) {
+      writer.uint32(97).double(message.maxRecordsPerSecond);
+    }
+    if (message.filter !== undefined) {
+      RecordFilter.encode(message.filter, writer.uint32(106).fork()).ldelim();
     }
     return writer;
   },
@@ -923,6 +968,27 @@ export const ShareGroupSettings = {
 
           message.partitionMaxRecordLocks = reader.int32();
           continue;
+        case 11:
+          if (tag !== 88) {
+            break;
+          }
+
+          message.paused = reader.bool();
+          continue;
+        case 12:
+          if (tag !== 97) {
+            break;
+          }
+
+          message.maxRecordsPerSecond = reader.double();
+          continue;
+        case 13:
+          if (tag !== 106) {
+            break;
+          }
+
+          message.filter = RecordFilter.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -947,12 +1013,28 @@ export const ShareGroupSettings = {
     message.autoOffsetResetDurationMs = object.autoOffsetResetDurationMs ?? undefined;
     message.isolationLevel = object.isolationLevel ?? undefined;
     message.partitionMaxRecordLocks = object.partitionMaxRecordLocks ?? undefined;
+    message.paused = object.paused ?? undefined;
+    message.maxRecordsPerSecond = object.maxRecordsPerSecond ?? undefined;
+    message.filter = (object.filter !== undefined && object.filter !== null)
+      ? RecordFilter.fromPartial(object.filter)
+      : undefined;
     return message;
   },
 };
 
 function createBaseShareAcknowledge(): ShareAcknowledge {
-  return { correlationId: 0, topic: "", partition: 0, offsets: [], type: 0, reason: "", more: undefined };
+  return {
+    correlationId: 0,
+    topic: "",
+    partition: 0,
+    offsets: [],
+    type: 0,
+    reason: "",
+    more: undefined,
+    retryDelayMs: undefined,
+    unattempted: undefined,
+    failureCode: undefined,
+  };
 }
 
 export const ShareAcknowledge = {
@@ -979,6 +1061,15 @@ export const ShareAcknowledge = {
     }
     if (message.more !== undefined) {
       ShareAcknowledgements.encode(message.more, writer.uint32(58).fork()).ldelim();
+    }
+    if (message.retryDelayMs !== undefined) {
+      writer.uint32(64).int64(message.retryDelayMs);
+    }
+    if (message.unattempted !== undefined) {
+      writer.uint32(72).bool(message.unattempted);
+    }
+    if (message.failureCode !== undefined) {
+      writer.uint32(82).string(message.failureCode);
     }
     return writer;
   },
@@ -1049,6 +1140,27 @@ export const ShareAcknowledge = {
 
           message.more = ShareAcknowledgements.decode(reader, reader.uint32());
           continue;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.retryDelayMs = longToNumber(reader.int64() as Long);
+          continue;
+        case 9:
+          if (tag !== 72) {
+            break;
+          }
+
+          message.unattempted = reader.bool();
+          continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.failureCode = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1072,6 +1184,9 @@ export const ShareAcknowledge = {
     message.more = (object.more !== undefined && object.more !== null)
       ? ShareAcknowledgements.fromPartial(object.more)
       : undefined;
+    message.retryDelayMs = object.retryDelayMs ?? undefined;
+    message.unattempted = object.unattempted ?? undefined;
+    message.failureCode = object.failureCode ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,66 @@
+/** Stores the definitions in their topic, and follows it from the moment that it exists. */
+import { SharedState } from '@barnabas/client';
+import type { ClusterRouter } from '@barnabas/client/internals';
+import type { Timer } from '@barnabas/common';
+import { CALLS_TOPIC } from '@barnabas/edge/local-server';
+import { Definitions } from './definitions.js';
+
+const POLL_MS = 1_000;
+
+export class DefinitionStore extends SharedState<Definitions> {
+  readonly #listeners: ((definitions: Definitions) => void)[] = [];
+  #timer: Timer | undefined;
+  #isClosed = false;
+  #isFailing = false;
+
+  constructor(
+    private readonly router: ClusterRouter,
+    makeTopic: () => Promise<void>,
+  ) {
+    super({
+      router,
+      topic: CALLS_TOPIC,
+      makeTopic,
+      empty: () => new Definitions(router.environment.logger),
+      onChange: () => this.#schedule(0),
+    });
+  }
+
+  /** The listener receives complete states only: after each change, and every second. */
+  watch(listener: (definitions: Definitions) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  follow(): void {
+    this.#schedule(0);
+  }
+
+  override close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    return super.close();
+  }
+
+  #schedule(delayMs: number): void {
+    this.#timer?.cancel();
+    if (!this.#isClosed) this.#timer = this.router.environment.timers.after(delayMs, () => void this.#publish());
+  }
+
+  async #publish(): Promise<void> {
+    this.#schedule(POLL_MS);
+    try {
+      const definitions = await this.read((state) => state);
+      if (this.#isClosed) return;
+      for (const listener of this.#listeners) listener(definitions);
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing && !this.#isClosed) {
+        this.router.environment.logger.warn('Cannot read push subscriptions and registered services; retrying', {
+          error,
+          action: `check that topic ${CALLS_TOPIC} has a leader`,
+        });
+      }
+      this.#isFailing = true;
+    }
+  }
+}
