@@ -323,7 +323,11 @@ type RecordFilter struct {
 	// The key must start with these bytes; a null key never does. Absent: any key.
 	KeyPrefix []byte `protobuf:"bytes,2,opt,name=key_prefix,json=keyPrefix,proto3,oneof" json:"key_prefix,omitempty"`
 	// For each entry, the record must have a header with this name and value. An entry without a value accepts any value.
-	Headers       []*Header `protobuf:"bytes,3,rep,name=headers,proto3" json:"headers,omitempty"`
+	Headers []*Header `protobuf:"bytes,3,rep,name=headers,proto3" json:"headers,omitempty"`
+	// The record must have a header with this name, whose value starts with this value. Requesters use it to receive only
+	// their own replies. Nodes of release 0.3.0 ignore this condition even though they report `filtered`, so check it
+	// again in the client. Absent: no such condition.
+	HeaderPrefix  *Header `protobuf:"bytes,4,opt,name=header_prefix,json=headerPrefix,proto3,oneof" json:"header_prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -379,6 +383,13 @@ func (x *RecordFilter) GetHeaders() []*Header {
 	return nil
 }
 
+func (x *RecordFilter) GetHeaderPrefix() *Header {
+	if x != nil {
+		return x.HeaderPrefix
+	}
+	return nil
+}
+
 var File_barnabas_v1_record_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_record_proto_rawDesc = "" +
@@ -407,14 +418,16 @@ const file_barnabas_v1_record_proto_rawDesc = "" +
 	"\x05error\x18\b \x01(\v2\x12.barnabas.v1.ErrorH\x02R\x05error\x88\x01\x01B\x06\n" +
 	"\x04_keyB\b\n" +
 	"\x06_valueB\b\n" +
-	"\x06_error\"\x8f\x01\n" +
+	"\x06_error\"\xe0\x01\n" +
 	"\fRecordFilter\x12\x15\n" +
 	"\x03key\x18\x01 \x01(\fH\x00R\x03key\x88\x01\x01\x12\"\n" +
 	"\n" +
 	"key_prefix\x18\x02 \x01(\fH\x01R\tkeyPrefix\x88\x01\x01\x12-\n" +
-	"\aheaders\x18\x03 \x03(\v2\x13.barnabas.v1.HeaderR\aheadersB\x06\n" +
+	"\aheaders\x18\x03 \x03(\v2\x13.barnabas.v1.HeaderR\aheaders\x12=\n" +
+	"\rheader_prefix\x18\x04 \x01(\v2\x13.barnabas.v1.HeaderH\x02R\fheaderPrefix\x88\x01\x01B\x06\n" +
 	"\x04_keyB\r\n" +
-	"\v_key_prefix*{\n" +
+	"\v_key_prefixB\x10\n" +
+	"\x0e_header_prefix*{\n" +
 	"\x0eIsolationLevel\x12\x1f\n" +
 	"\x1bISOLATION_LEVEL_UNSPECIFIED\x10\x00\x12$\n" +
 	" ISOLATION_LEVEL_READ_UNCOMMITTED\x10\x01\x12\"\n" +
@@ -448,11 +461,12 @@ var file_barnabas_v1_record_proto_depIdxs = []int32{
 	1, // 1: barnabas.v1.ConsumedRecord.headers:type_name -> barnabas.v1.Header
 	5, // 2: barnabas.v1.ConsumedRecord.error:type_name -> barnabas.v1.Error
 	1, // 3: barnabas.v1.RecordFilter.headers:type_name -> barnabas.v1.Header
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	1, // 4: barnabas.v1.RecordFilter.header_prefix:type_name -> barnabas.v1.Header
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_record_proto_init() }

@@ -21,8 +21,10 @@ export function decompressBatch({ type, data, maxBytes }: Decompression): Uint8A
 
 export function filterBatch(input: { batch: Uint8Array; filter: v1.RecordFilter }): ReturnType<typeof filterBatches> {
   // Buffers arrive as plain byte arrays.
-  const headers = input.filter.headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) }));
-  return filterBatches(Buffer.from(input.batch), { ...input.filter, headers }, false);
+  const revive = ({ key, value }: v1.Header): v1.Header => ({ key, value: value && Buffer.from(value) });
+  const { headers, headerPrefix } = input.filter;
+  const filter = { ...input.filter, headers: headers.map(revive), headerPrefix: headerPrefix && revive(headerPrefix) };
+  return filterBatches(Buffer.from(input.batch), filter, false);
 }
 
 export function compressRecords({ type, data }: { type: CompressionType; data: Uint8Array }): Uint8Array {

@@ -24,11 +24,16 @@ const filter = fc.record({
   key: optional,
   keyPrefix: optional,
   headers: fc.array(fc.record({ key: name, value: optional }), { maxLength: 2 }),
+  headerPrefix: fc.option(fc.record({ key: name, value: optional }), { nil: undefined, freq: 2 }),
 });
 
 const textOf = (data: Uint8Array | null | undefined) => (data ? Buffer.from(data).toString() : undefined);
 
-function matchesFilter({ key, keyPrefix, headers }: v1.RecordFilter, one: StoredRecord): boolean {
+function matchesFilter({ key, keyPrefix, headers, headerPrefix }: v1.RecordFilter, one: StoredRecord): boolean {
+  const prefix = textOf(headerPrefix?.value);
+  const named = one.headers.filter((header) => header.key === headerPrefix?.key);
+  if (headerPrefix && !named.some(({ value }) => prefix === undefined || textOf(value)?.startsWith(prefix)))
+    return false;
   if (key !== undefined && textOf(one.key) !== textOf(key)) return false;
   if (keyPrefix !== undefined && textOf(one.key)?.startsWith(keyPrefix.toString()) !== true) return false;
   const has = ({ key: wanted, value }: v1.Header) =>

@@ -24,7 +24,9 @@ const STEP_BYTES = 2 * 1024 * 1024;
 const STEP_BATCHES = 1_000;
 
 /** Throws INVALID_REQUEST if the filter exceeds the limits. */
-export function checkFilter({ key, keyPrefix, headers }: v1.RecordFilter): void {
+export function checkFilter(filter: v1.RecordFilter): void {
+  const { key, keyPrefix } = filter;
+  const headers = headerConditions(filter);
   let bytes = (key?.length ?? 0) + (keyPrefix?.length ?? 0);
   for (const header of headers) bytes += Buffer.byteLength(header.key) + (header.value?.length ?? 0);
   if (headers.length <= MAX_HEADERS && bytes <= MAX_BYTES) return;
@@ -32,6 +34,10 @@ export function checkFilter({ key, keyPrefix, headers }: v1.RecordFilter): void 
     'INVALID_REQUEST',
     `The filter has ${headers.length} headers and ${bytes} bytes, but the limits are ${MAX_HEADERS} headers and ${MAX_BYTES} bytes. Use fewer or shorter conditions.`,
   );
+}
+
+function headerConditions({ headers, headerPrefix }: v1.RecordFilter): readonly v1.Header[] {
+  return headerPrefix === undefined ? headers : [...headers, headerPrefix];
 }
 
 export interface FilteredBatches {
@@ -59,7 +65,7 @@ export function* filterBatchesInSteps(
   filterLarge?: (batch: Buffer, filter: v1.RecordFilter) => Promise<FilteredBatches>,
 ): Steps<FilteredBatches> {
   const options = {
-    headerNames: filter.headers.map(({ key }) => Buffer.from(key)),
+    headerNames: headerConditions(filter).map(({ key }) => Buffer.from(key)),
     maxDecompressedBytes: filterLarge === undefined ? DEFAULT_MAX_DECOMPRESSED_BYTES : SHORT_DECOMPRESSED_BYTES,
   };
   let count = 0;
@@ -92,6 +98,9 @@ export function* filterBatchesInSteps(
 /** Returns the batch with only the matching records, or undefined if there are none. */
 function filterBatch(batch: Buffer, reader: RecordReader, filter: v1.RecordFilter): Buffer | undefined {
   const { header, content } = reader;
+  // Each requester filters the same replies. A byte search rules out most batches much faster than decoding them.
+  const prefix = filter.headerPrefix?.value;
+  if (prefix !== undefined && !content.includes(prefix)) return undefined;
   const span = newSpan();
   const kept: Buffer[] = [];
   while (reader.remaining > 0) {
@@ -114,7 +123,9 @@ function filterBatch(batch: Buffer, reader: RecordReader, filter: v1.RecordFilte
   return sealed(rest);
 }
 
-function matches({ key, keyPrefix, headers }: v1.RecordFilter, span: RecordSpan, content: Buffer): boolean {
+function matches(filter: v1.RecordFilter, span: RecordSpan, content: Buffer): boolean {
+  const { key, keyPrefix, headers, headerPrefix } = filter;
+  if (headerPrefix !== undefined && !hasHeaderPrefix(span, headerPrefix)) return false;
   if (key !== undefined && (span.keyLength !== key.length || !hasAt(content, span.keyAt, key))) return false;
   if (keyPrefix !== undefined && (span.keyLength < keyPrefix.length || !hasAt(content, span.keyAt, keyPrefix))) {
     return false;
@@ -123,5 +134,13 @@ function matches({ key, keyPrefix, headers }: v1.RecordFilter, span: RecordSpan,
     span.headers.some(
       (header) => header.key === name && (value === undefined || (header.value !== null && value.equals(header.value))),
     ),
+  );
+}
+
+function hasHeaderPrefix({ headers }: RecordSpan, { key: name, value: prefix }: v1.Header): boolean {
+  return headers.some(
+    ({ key, value }) =>
+      key === name &&
+      (prefix === undefined || (value !== null && value.length >= prefix.length && hasAt(value as Buffer, 0, prefix))),
   );
 }

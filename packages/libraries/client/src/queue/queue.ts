@@ -125,7 +125,9 @@ export class Queue {
   async request(message: QueueMessage, { timeoutMs = REQUEST_MS }: QueueRequestOptions = {}): Promise<ConsumerRecord> {
     this.#checkOpen();
     this.#replies ??= new Replies(this.router, `${this.name}.replies`);
-    const { topic, correlationId, reply } = await this.#replies.expect(timeoutMs);
+    const { topic } = this.#replies;
+    const { correlationId, ready, reply } = this.#replies.expect(timeoutMs);
+    await ready;
     await this.#time.ready(true);
     // A handler may forward the headers of the request that it is serving.
     const own: readonly string[] = [QUEUE_HEADERS.replyTo, QUEUE_HEADERS.correlationId, QUEUE_HEADERS.expiresAt];
@@ -159,7 +161,7 @@ export class Queue {
       const prepared = Promise.allSettled(this.#preparing);
       await (Number.isFinite(remainingMs()) ? Promise.race([prepared, sleep(timers, remainingMs())]) : prepared);
     }
-    await this.#replies?.close();
+    this.#replies?.close();
     await this.#producer?.close(remainingMs());
     this.onClosed();
   }

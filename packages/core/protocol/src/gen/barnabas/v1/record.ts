@@ -89,6 +89,12 @@ export interface RecordFilter {
     | undefined;
   /** For each entry, the record must have a header with this name and value. An entry without a value accepts any value. */
   headers: Header[];
+  /**
+   * The record must have a header with this name, whose value starts with this value. Requesters use it to receive only
+   * their own replies. Nodes of release 0.3.0 ignore this condition even though they report `filtered`, so check it
+   * again in the client. Absent: no such condition.
+   */
+  headerPrefix?: Header | undefined;
 }
 
 function createBaseHeader(): Header {
@@ -357,7 +363,7 @@ export const ConsumedRecord = {
 };
 
 function createBaseRecordFilter(): RecordFilter {
-  return { key: undefined, keyPrefix: undefined, headers: [] };
+  return { key: undefined, keyPrefix: undefined, headers: [], headerPrefix: undefined };
 }
 
 export const RecordFilter = {
@@ -370,6 +376,9 @@ export const RecordFilter = {
     }
     for (const v of message.headers) {
       Header.encode(v!, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.headerPrefix !== undefined) {
+      Header.encode(message.headerPrefix, writer.uint32(34).fork()).ldelim();
     }
     return writer;
   },
@@ -402,6 +411,13 @@ export const RecordFilter = {
 
           message.headers.push(Header.decode(reader, reader.uint32()));
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.headerPrefix = Header.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -419,6 +435,9 @@ export const RecordFilter = {
     message.key = object.key ?? undefined;
     message.keyPrefix = object.keyPrefix ?? undefined;
     message.headers = object.headers?.map((e) => Header.fromPartial(e)) || [];
+    message.headerPrefix = (object.headerPrefix !== undefined && object.headerPrefix !== null)
+      ? Header.fromPartial(object.headerPrefix)
+      : undefined;
     return message;
   },
 };
