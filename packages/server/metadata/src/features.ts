@@ -16,12 +16,15 @@ export const TRANSACTION_VERSION = 'transaction.version';
 export const STORAGE_VERSION = 'storage.version';
 /** Kafka's streams.version. It cannot be downgraded, because earlier releases cannot read the groups' records. */
 export const STREAMS_VERSION = 'streams.version';
+/** The state of share groups and durable calls. It cannot be downgraded, because earlier releases cannot read it. */
+export const QUEUE_VERSION = 'queue.version';
 
 /** The levels that this release uses for a new cluster, and the highest that it supports. */
 export const SUPPORTED_METADATA_VERSION = 13;
 export const SUPPORTED_TRANSACTION_VERSION = 6;
 export const SUPPORTED_STORAGE_VERSION = 3;
 export const SUPPORTED_STREAMS_VERSION = 1;
+export const SUPPORTED_QUEUE_VERSION = 1;
 
 /** Each capability with its feature, the level that introduces it, and its name in errors. */
 const CAPABILITIES = {
@@ -60,6 +63,8 @@ const CAPABILITIES = {
   /** A log starts from its checkpoint, and may have no database yet. */
   stateCheckpoints: [STORAGE_VERSION, 3, "checkpoints of the logs' state"],
   streamsGroups: [STREAMS_VERSION, 1, 'streams groups'],
+  /** An earlier release would ignore a pause, a rate or a filter, and cannot load a redriven record. */
+  durableCalls: [QUEUE_VERSION, 1, 'queue controls, dead letter operations and durable calls'],
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;
@@ -101,6 +106,7 @@ export const SUPPORTED_FEATURES: ReadonlyMap<string, FeatureRangeImage> = new Ma
   [TRANSACTION_VERSION, { minLevel: 2, maxLevel: SUPPORTED_TRANSACTION_VERSION }],
   [STORAGE_VERSION, { minLevel: 1, maxLevel: SUPPORTED_STORAGE_VERSION }],
   [STREAMS_VERSION, { minLevel: 1, maxLevel: SUPPORTED_STREAMS_VERSION }],
+  [QUEUE_VERSION, { minLevel: 1, maxLevel: SUPPORTED_QUEUE_VERSION }],
 ]);
 
 /** SUPPORTED_FEATURES in its wire format. */

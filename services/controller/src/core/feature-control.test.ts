@@ -17,6 +17,7 @@ beforeEach(() => {
   setLevel(0, 'transaction.version');
   setLevel(0, 'storage.version');
   setLevel(0, 'streams.version');
+  setLevel(0, 'queue.version');
 });
 
 function setLevel(level: number, name = NAME): void {
@@ -44,6 +45,7 @@ test('upgrades a feature level when every node supports it', () => {
   core.join(1);
   expect(describeFeatures(core.image)).toEqual([
     { name: NAME, level: 1, minSupported: 1, maxSupported: SUPPORTED_METADATA_VERSION },
+    { name: 'queue.version', level: 0, minSupported: 1, maxSupported: 1 },
     { name: 'storage.version', level: 0, minSupported: 1, maxSupported: 3 },
     { name: 'streams.version', level: 0, minSupported: 1, maxSupported: 1 },
     { name: 'transaction.version', level: 0, minSupported: 2, maxSupported: 6 },

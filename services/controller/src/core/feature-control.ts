@@ -7,7 +7,7 @@
  * queried, and one that does not respond is treated as supporting nothing.
  *
  * A downgrade must be allowed by the request. metadata.version can be lowered only if the lower level can represent all
- * current metadata. storage.version and streams.version can never be lowered.
+ * current metadata. storage.version, streams.version and queue.version can never be lowered.
  *
  * Errors: FEATURE_UPDATE_FAILED, INVALID_REQUEST (duplicate feature, negative level, no updates).
  */
@@ -22,6 +22,7 @@ import {
   stateRecord,
   STORAGE_VERSION,
   STREAMS_VERSION,
+  QUEUE_VERSION,
   supports,
   supportsLevel,
 } from '@barnabas/metadata';
@@ -115,7 +116,7 @@ function checkDirection(image: MetadataImage, { name, level, allowDowngrade }: v
       `Cannot downgrade ${name}: brokers may have stored records in a format that earlier releases cannot read`,
     );
   }
-  if (name === STREAMS_VERSION) {
+  if (name === STREAMS_VERSION || name === QUEUE_VERSION) {
     throw updateFailedError(`Cannot downgrade ${name}: groups may have records that earlier releases cannot read`);
   }
   if (name !== METADATA_VERSION) return;
