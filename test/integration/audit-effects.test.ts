@@ -24,9 +24,16 @@ let secured: SecuredNode;
 let [seenOffset, seenMs, markers, tokenId] = [-1, 0, 0, ''];
 const admin = () => secured.client().admin();
 
+/** Nothing listens there, and nothing is delivered: the subscription's topic stays empty. */
+let pushPort = 0;
+const subscriptions = async () =>
+  ((await call('ListPushSubscriptions')) as v1.ListPushSubscriptionsResponse).subscriptions.length;
+
 beforeAll(async () => {
-  secured = await SecuredNode.start({ config: { 'log.dirs': disks.join(), 'audit.log.connect.topics': 'pipelines' } });
-  const names = ['kept', 'moved', 'connect-configs', 'connect-offsets', 'pipelines'];
+  pushPort = await reservePort();
+  const settings = { 'audit.log.connect.topics': 'pipelines', 'push.allowed.destinations': `127.0.0.1:${pushPort}` };
+  secured = await SecuredNode.start({ config: { 'log.dirs': disks.join(), ...settings } });
+  const names = ['kept', 'moved', 'hooks', 'hooks.dead', 'connect-configs', 'connect-offsets', 'pipelines'];
   await admin().createTopics(names.map((name) => ({ name, partitions: 1 })));
   await secured.client().producer().send({ topic: 'kept', value: '{}' });
 }, 120_000);
@@ -135,6 +142,11 @@ const join = (role: 'broker' | 'controller', id: number) => {
 
 const CHANGES: Readonly<Record<string, Change>> = {
   AlterHealing: { request: { mode: v1.HealingMode.PAUSED }, state: async () => (await admin().describeHealing()).mode },
+  PutPushSubscription: {
+    request: async () => ({ subscription: { name: 'hooks', target: { url: `http://127.0.0.1:${pushPort}/` } } }),
+    state: subscriptions,
+  },
+  DeletePushSubscription: { request: { name: 'hooks' }, state: subscriptions },
   CreateTopics: { request: { topics: [{ name: 'made', partitions: 1 }] }, state: made },
   CreatePartitions: { request: { topics: [{ name: 'made', totalCount: 2 }] }, state: made },
   DeleteTopics: { request: { names: ['made'] }, state: made },
@@ -300,6 +312,7 @@ const NOT_CHANGES = `
   Subscribe ConsumerGroupHeartbeat StreamsGroupHeartbeat JoinGroup SyncGroup Heartbeat LeaveGroup FindCoordinator
   FetchOffsets ListGroups DescribeGroups DescribeStreamsGroups
   ShareConsume ListShareGroups DescribeShareGroups ReadShareGroupState
+  ListPushSubscriptions
   InitTransactions AddParticipants EndTransaction PrepareTransaction CompleteTransaction
   ListTransactions DescribeTransactions DescribeProducers
   DescribeConfigs DescribeClientQuotas DescribeTenants ListPartitionReassignments DescribeReplicas DescribeHealing

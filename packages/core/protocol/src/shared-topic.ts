@@ -11,16 +11,24 @@ import type { CreateInternalTopicRequest, CreateInternalTopicResponse } from './
  */
 export const SCHEMAS_TOPIC = '_schemas';
 
-/** The topics in which the schema registry, SQL and, by default, Connect keep their state. */
+/** The topic that stores the definitions of SQL streams and tables (docs/sql.md). */
+export const SQL_TOPIC = '_sql';
+
+/** The topic that stores push subscriptions and registered services (docs/durable-calls.md). */
+export const CALLS_TOPIC = '_barnabas_calls';
+
+/** The topics that hold the only copy of the state that nodes share. */
+export const SHARED_TOPICS: readonly string[] = [SCHEMAS_TOPIC, SQL_TOPIC, CALLS_TOPIC];
+
+/** The topics in which nodes and, by default, Connect keep their state. */
 export const STATE_TOPICS: ReadonlySet<string> = new Set([
-  SCHEMAS_TOPIC,
-  '_sql',
+  ...SHARED_TOPICS,
   'connect-configs',
   'connect-offsets',
   'connect-status',
 ]);
 
-/** The replication of the audit, schema and SQL topics. Both values are lower while the cluster has too few brokers. */
+/** The replication of the audit topic and SHARED_TOPICS. Both values are lower while the cluster has too few brokers. */
 export const SHARED_TOPIC_REPLICATION = { replicationFactor: 3, minInSyncReplicas: 2 } as const;
 
 export interface SharedTopicParts {

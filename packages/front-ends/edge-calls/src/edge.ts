@@ -1,12 +1,44 @@
 /** Runs push subscriptions and registered services as part of a gateway. */
-import type { Edge, EdgeParts } from '@barnabas/edge';
+import { lookup } from 'node:dns/promises';
+import { present } from '@barnabas/common';
+import type { Edge, EdgeParts, EdgeSettings } from '@barnabas/edge';
 import { CALLS_TOPIC } from '@barnabas/edge/local-server';
+import type { MetadataImage } from '@barnabas/edge/local-server';
+import { v1 } from '@barnabas/protocol';
+import { rejectAll, service } from '@barnabas/rpc';
+import type { CallsConfig } from './config.js';
+import type { CallParts } from './definitions/call-parts.js';
 import { DefinitionStore } from './definitions/definition-store.js';
+import { subscriptionHandlers } from './push/subscription-handlers.js';
+import { DestinationGuard } from './targets/destination-guard.js';
+import { DESTINATIONS_KEY, LOOPBACK_DESTINATIONS } from './targets/destinations.js';
 
-export function makeCalls({ router, makeTopic }: EdgeParts): Edge {
+export function makeCalls(edge: EdgeParts, { config, isLoopbackOnly }: EdgeSettings<CallsConfig>): Edge {
+  const { environment, router, callers, localServer, makeTopic, onFault } = edge;
+  let image: MetadataImage | undefined;
+  edge.follow({ name: 'calls', publish: (_changes, latest) => void (image = latest) });
+  const isUnsecured = callers !== undefined && !callers.authenticator && !callers.refusal && !callers.permits;
+  const allowed = config[DESTINATIONS_KEY] ?? (isUnsecured && isLoopbackOnly === true ? LOOPBACK_DESTINATIONS : []);
   const store = new DefinitionStore(router, () => makeTopic(CALLS_TOPIC));
+  const parts: CallParts = {
+    environment,
+    callers,
+    localServer,
+    store,
+    destinations: new DestinationGuard(allowed, resolve),
+    image: () => present(image, 'the metadata'),
+  };
+  const handlers = {
+    ...rejectAll(v1.CallServiceDefinition),
+    ...subscriptionHandlers(parts, () => ({ state: v1.PushState.UNSPECIFIED, problem: '' })),
+  };
   return {
+    services: [service(v1.CallServiceDefinition, handlers, onFault)],
     start: async () => store.follow(),
     close: () => store.close(),
   };
+}
+
+async function resolve(host: string): Promise<string[]> {
+  return (await lookup(host, { all: true })).map(({ address }) => address);
 }

@@ -1,9 +1,9 @@
 /** Durable calls: push delivery of queues, and registered gRPC services. */
-import { defineConfig } from '@barnabas/common/config';
 import { defineEdge } from '@barnabas/edge';
+import { callsConfig } from './config.js';
 
 export const callsEdge = defineEdge({
   name: 'calls',
-  config: defineConfig({}),
+  config: callsConfig,
   code: async () => (await import('./edge.js')).makeCalls,
 });

@@ -2,6 +2,8 @@
 import { defineEdge } from '@barnabas/edge';
 import { sqlConfig } from './config.js';
 
+export { sqlConfig };
+
 export const sqlEdge = defineEdge({
   name: 'sql',
   config: sqlConfig,

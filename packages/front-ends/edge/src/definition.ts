@@ -10,15 +10,18 @@ export interface EdgeDefinition {
   readonly config: Pick<ConfigDefinition<ConfigKeys>, 'names' | 'describe'>;
   /**
    * Returns undefined, without loading the edge's code, if the edge is disabled. `isLocal` is true if the node's HTTP
-   * port is reachable only from this machine. Throws a ConfigError for invalid values.
+   * port is reachable only from this machine, and `isLoopbackOnly` if all its ports are. Throws a ConfigError for
+   * invalid values.
    */
-  load(input: Assignments, isLocal: boolean): Promise<MakeEdge | undefined>;
+  load(input: Assignments, isLocal: boolean, isLoopbackOnly?: boolean): Promise<MakeEdge | undefined>;
 }
 
 /** The part of the node's configuration that an edge receives. */
 export interface EdgeSettings<V> {
   readonly config: V;
   readonly isLocal: boolean;
+  /** Whether all of the node's listeners are on loopback addresses. Default: false. */
+  readonly isLoopbackOnly?: boolean;
 }
 
 export interface EdgeOptions<K extends ConfigKeys> {
@@ -35,8 +38,8 @@ export function defineEdge<K extends ConfigKeys>(options: EdgeOptions<K>): EdgeD
   return {
     name,
     config: definition,
-    async load(input, isLocal) {
-      const settings = { config: definition.resolve(input), isLocal };
+    async load(input, isLocal, isLoopbackOnly = false) {
+      const settings = { config: definition.resolve(input), isLocal, isLoopbackOnly };
       if (isOn?.(settings) === false) return undefined;
       const make = await code();
       return (parts) => make(parts, settings);

@@ -1,8 +1,14 @@
 /** What a topic's name implies. */
-import { SCHEMAS_TOPIC } from '@barnabas/protocol/shared-topic';
+import { CALLS_TOPIC, SHARED_TOPICS, SQL_TOPIC } from '@barnabas/protocol/shared-topic';
 
 export { MAX_TOPIC_NAME_LENGTH, topicNameProblem } from '@barnabas/protocol/topic-name';
-export { SCHEMAS_TOPIC, SHARED_TOPIC_REPLICATION } from '@barnabas/protocol/shared-topic';
+export {
+  CALLS_TOPIC,
+  SCHEMAS_TOPIC,
+  SHARED_TOPIC_REPLICATION,
+  SHARED_TOPICS,
+  SQL_TOPIC,
+} from '@barnabas/protocol/shared-topic';
 
 /** Metric names replace '.' with '_', so `a.b` and `a_b` would collide. Undefined for a name with neither. */
 export function collisionKey(name: string): string | undefined {
@@ -19,14 +25,18 @@ export function isInternalTopic(name: string): boolean {
   return INTERNAL.has(name);
 }
 
-/** The topic that stores the definitions of SQL streams and tables (docs/sql.md). */
-export const SQL_TOPIC = '_sql';
-
-/** The topic that stores push subscriptions and registered services (docs/durable-calls.md). */
-export const CALLS_TOPIC = '_barnabas_calls';
-
 export function isSystemTopic(name: string): boolean {
-  return isInternalTopic(name) || name === SCHEMAS_TOPIC || name === SQL_TOPIC || name === CALLS_TOPIC;
+  return isInternalTopic(name) || SHARED_TOPICS.includes(name);
+}
+
+/**
+ * Whether an operation on the topic also requires ALTER on the cluster. Nodes run the definitions in these topics with
+ * the rights of the principal that each record names. CALLS_TOPIC also holds signing secrets, as does its mirror under
+ * a link's prefix.
+ */
+export function requiresClusterAlter(name: string, operation: string): boolean {
+  if (operation === 'WRITE') return name === SQL_TOPIC || name === CALLS_TOPIC;
+  return operation === 'READ' && name.endsWith(CALLS_TOPIC);
 }
 
 /** The topic whose ACLs govern a registry subject: `orders` for `orders-value`, or else the subject's own name. */

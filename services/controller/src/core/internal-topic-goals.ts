@@ -3,7 +3,7 @@
  * self-healing adds the rest as it grows. Not replicated: brokers report their configuration in every heartbeat.
  */
 import { replicationFactorOf } from '@barnabas/common';
-import { AUDIT_TOPIC, SCHEMAS_TOPIC, SHARED_TOPIC_REPLICATION, SQL_TOPIC } from '@barnabas/metadata';
+import { AUDIT_TOPIC, SHARED_TOPIC_REPLICATION, SHARED_TOPICS } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import { placeableBrokers } from './replica-assignment.js';
@@ -17,7 +17,7 @@ export interface TopicGoal {
   readonly minInSyncReplicas: number;
 }
 
-const SHARED_GOALS: readonly internal.InternalTopicGoal[] = [AUDIT_TOPIC, SCHEMAS_TOPIC, SQL_TOPIC].map((name) => ({
+const SHARED_GOALS: readonly internal.InternalTopicGoal[] = [AUDIT_TOPIC, ...SHARED_TOPICS].map((name) => ({
   name,
   ...SHARED_TOPIC_REPLICATION,
 }));

@@ -1,5 +1,5 @@
 /** The list of edges: the optional features that gateways serve besides the log. No other file imports an edge. */
-import type { KeyDescription } from '@barnabas/common/config';
+import type { Address, Assignments, KeyDescription } from '@barnabas/common/config';
 import type { EdgeDefinition } from '@barnabas/edge';
 import { callsEdge } from '@barnabas/edge-calls';
 import { consoleEdge } from '@barnabas/edge-console';
@@ -7,7 +7,7 @@ import { httpApiEdge } from '@barnabas/edge-http';
 import { otlpEdge } from '@barnabas/edge-otlp';
 import { scalerEdge } from '@barnabas/edge-scaler';
 import { schemasEdge } from '@barnabas/edge-schemas';
-import { sqlEdge } from '@barnabas/edge-sql';
+import { sqlConfig, sqlEdge } from '@barnabas/edge-sql';
 import { gatewayConfig } from '@barnabas/gateway/config';
 
 export const EDGES: readonly EdgeDefinition[] = [
@@ -19,6 +19,9 @@ export const EDGES: readonly EdgeDefinition[] = [
   sqlEdge,
   callsEdge,
 ];
+
+/** The only listener that an edge opens itself. */
+export const postgresListenerOf = (given: Assignments): Address | null => sqlConfig.resolve(given)['postgres.listener'];
 
 const definitions = [gatewayConfig, ...EDGES.map(({ config }) => config)];
 

@@ -41,7 +41,7 @@ import { brokersOfMachine, processCountOf } from '../machine/broker-settings.js'
 import { generateClusterId } from '../storage/cluster-id.js';
 import { openDataDirectory } from '../storage/data-directory.js';
 import type { DataDirectory } from '../storage/data-directory.js';
-import { EDGES } from '../config/edges.js';
+import { EDGES, postgresListenerOf } from '../config/edges.js';
 import { CopyInventory } from '../storage/copies/copy-inventory.js';
 import type { CopyPlace } from '../storage/copies/find-copies.js';
 import { NodeEncryption } from '../storage/encryption.js';
@@ -407,11 +407,19 @@ function nodeNameOf({ broker, controller, nodeId }: NodeConfig): string {
 /** Loads the edges that the configuration enables. */
 async function loadEdges(
   edges: readonly EdgeDefinition[],
-  { gateway, given }: NodeConfig,
+  { gateway, broker, controller, given }: NodeConfig,
 ): Promise<readonly MakeEdge[]> {
   if (gateway === undefined) return [];
   const isLocal = isLoopback(gateway['http.host']);
-  const loaded = await Promise.all(edges.map((edge) => edge.load(given, isLocal)));
+  const listeners = [
+    ...gateway['gateway.listeners'],
+    ...(broker?.listeners ?? []),
+    ...(controller?.['controller.listeners'] ?? []),
+    gateway['kafka.listener'],
+    postgresListenerOf(given),
+  ];
+  const isLoopbackOnly = isLocal && listeners.every((listener) => listener === null || isLoopback(listener.host));
+  const loaded = await Promise.all(edges.map((edge) => edge.load(given, isLocal, isLoopbackOnly)));
   return loaded.filter((make) => make !== undefined);
 }
 

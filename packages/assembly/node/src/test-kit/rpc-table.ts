@@ -144,6 +144,12 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     alterSchemaConfig: [{ subject: GONE }, 'ALTER_CONFIGS TOPIC'],
   }),
   ...rows(v1.SqlServiceDefinition, { execute: [{ sql: 'SHOW STREAMS' }] }),
+  ...special(v1.CallServiceDefinition, '', {
+    // Without a target, the request is rejected after it has been authorized.
+    putPushSubscription: [{ subscription: { name: GONE, topic } }, ['READ GROUP', 'READ TOPIC']],
+    listPushSubscriptions: [{}],
+    deletePushSubscription: [{ name: GONE }, 'DESCRIBE GROUP'],
+  }),
   ...rows(keda.ExternalScalerDefinition, {
     isActive: [scaled, ['DESCRIBE GROUP', 'DESCRIBE TOPIC']],
     streamIsActive: [scaled, ['DESCRIBE GROUP', 'DESCRIBE TOPIC']],

@@ -27,6 +27,7 @@ export function unsupportedServices(): ServiceRegistration[] {
     rejecting(v1.ShareServiceDefinition, 'queues'),
     rejecting(v1.SchemaServiceDefinition, 'the schema registry'),
     rejecting(v1.SqlServiceDefinition, 'SQL', 'INVALID_REQUEST'),
+    rejecting(v1.CallServiceDefinition, 'durable calls', 'INVALID_REQUEST'),
     rejecting(v1.AuthenticationServiceDefinition, 'authentication'),
     rejecting(v1.AuthorizationServiceDefinition, 'authorization'),
     rejecting(v1.DelegationTokenServiceDefinition, 'delegation tokens'),

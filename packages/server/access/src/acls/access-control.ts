@@ -20,7 +20,7 @@ import {
   isLoaded,
   AUDIT_TOPIC,
   isInternalTopic,
-  SQL_TOPIC,
+  requiresClusterAlter,
   Tenants,
   topicOfSubject,
   TopicsImage,
@@ -150,12 +150,12 @@ export class AccessControl {
     const decide = (access: Access): AccessDecision =>
       rules.decide(principal, host, access, settings, [...claimed, ...assigned]);
     const decision = decide(access);
-    // Nodes run the queries in this topic, with the rights of the principal that each record names.
-    const definesQueries =
-      access.resourceName === SQL_TOPIC && access.resourceType === 'TOPIC' && access.operation === 'WRITE';
-    if (!decision.allowed || !definesQueries) return decision;
+    const { operation, resourceType, resourceName } = access;
+    if (!decision.allowed || resourceType !== 'TOPIC' || !requiresClusterAlter(resourceName, operation))
+      return decision;
     if (decide({ operation: 'ALTER', resourceType: 'CLUSTER', resourceName: CLUSTER_NAME }).allowed) return decision;
-    return { allowed: false, rule: undefined, reason: `writing to ${SQL_TOPIC} also requires ALTER on the cluster` };
+    const action = operation === 'READ' ? 'reading' : 'writing to';
+    return { allowed: false, rule: undefined, reason: `${action} ${resourceName} also requires ALTER on the cluster` };
   }
 
   /** Authorizes work that a node does on the caller's behalf. Throws for the first permission that is missing. */

@@ -216,6 +216,16 @@ const SCHEMA: Record<keyof typeof v1.SchemaServiceDefinition.methods, Needs> = {
 /** A statement runs as API calls on the caller's behalf, and each of those is authorized. */
 const SQL: Record<keyof typeof v1.SqlServiceDefinition.methods, Needs> = { execute: nothing };
 
+/** The handlers check the permissions that depend on the stored definitions, and filter the lists. */
+const CALLS: Partial<Record<keyof typeof v1.CallServiceDefinition.methods, Needs>> = {
+  putPushSubscription: ({ subscription: given }: v1.PutPushSubscriptionRequest) => {
+    const { name, topic } = v1.PushSubscription.create(given);
+    return [...group('READ', name), ...each('READ', 'TOPIC', [topic || name])];
+  },
+  listPushSubscriptions: nothing,
+  deletePushSubscription: ({ name }: v1.DeletePushSubscriptionRequest) => group('DESCRIBE', name),
+};
+
 /** KEDA requests also run as calls on the caller's behalf. They require DESCRIBE on the group and its topics. */
 const SCALER: Record<keyof typeof keda.ExternalScalerDefinition.methods, Needs> = {
   isActive: nothing,
@@ -241,6 +251,7 @@ const SERVICES: readonly (readonly [string, Readonly<Record<string, Needs>>])[] 
   [v1.ShareServiceDefinition.fullName, SHARE],
   [v1.SchemaServiceDefinition.fullName, SCHEMA],
   [v1.SqlServiceDefinition.fullName, SQL],
+  [v1.CallServiceDefinition.fullName, CALLS],
   [keda.ExternalScalerDefinition.fullName, SCALER],
   ...Object.values(otlp.SERVICES).map(({ fullName }) => [fullName, OTLP] as const),
   [v1.AuthenticationServiceDefinition.fullName, { authenticate: nothing, describeUsers: on('DESCRIBE') }],

@@ -8,7 +8,7 @@ import type { ConfigResource } from '@barnabas/metadata';
 import { CLUSTER_NAME, v1 } from '@barnabas/protocol';
 import { shortened } from './audit-record.js';
 import type { AuditEvent } from './audit-record.js';
-import { HIDDEN, redactedConfigValue, redactedSchemaOptions } from './secrets.js';
+import { HIDDEN, redactedConfigValue, redactedSchemaOptions, redactedTarget } from './secrets.js';
 
 export interface Change extends Pick<AuditEvent, 'resourceType' | 'resources' | 'details'> {
   /** Default: the method's name. */
@@ -161,6 +161,15 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
       ...request,
       options: request.options && redactedSchemaOptions(request.options),
     }),
+
+  PutPushSubscription: ({ subscription, signingSecret, validateOnly }: v1.PutPushSubscriptionRequest) =>
+    changeOf('PUSH_SUBSCRIPTION', [subscription?.name ?? ''], {
+      topic: subscription?.topic || subscription?.name,
+      target: redactedTarget(subscription?.target),
+      ...(signingSecret !== undefined && { signingSecret: HIDDEN }),
+      validateOnly,
+    }),
+  DeletePushSubscription: ({ name }: v1.DeletePushSubscriptionRequest) => changeOf('PUSH_SUBSCRIPTION', [name]),
 
   CreateDelegationToken: (request: v1.CreateDelegationTokenRequest, response?: v1.CreateDelegationTokenResponse) =>
     changeOf('DELEGATION_TOKEN', [response?.token?.tokenId ?? ''], request),

@@ -2,7 +2,7 @@
  * Observes clients' writes to the topics that hold the state of the schema registry, SQL and Connect. Such a write has
  * the effect of an administrative call. Keys and values are not reported, because they may contain secrets.
  */
-import { SCHEMAS_TOPIC, SQL_TOPIC } from '@barnabas/metadata';
+import { SHARED_TOPICS } from '@barnabas/metadata';
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import type { CallContext, Caller, MessageStream } from '@barnabas/rpc';
 import { GuardedStream } from '../acls/guarded-stream.js';
@@ -64,7 +64,7 @@ export class DirectWrites {
     private readonly exists: (topic: string) => boolean,
     private readonly report: (caller: Caller, write: DirectWrite) => void,
   ) {
-    this.#named = [SCHEMAS_TOPIC, SQL_TOPIC, ...connectTopics];
+    this.#named = [...SHARED_TOPICS, ...connectTopics];
   }
 
   /** Returns the handler itself if the method writes no records. */

@@ -1,6 +1,7 @@
 /** Removes secrets from the free-form values of audited requests. A value is hidden unless it is known to be safe. */
 import { isSecretConfig } from '@barnabas/metadata';
 import type { ConfigResource } from '@barnabas/metadata';
+import type { v1 } from '@barnabas/protocol';
 
 export const HIDDEN = '[hidden]';
 
@@ -12,6 +13,13 @@ export function redactedConfigValue(kind: ConfigResource['type'] | undefined, ke
   const [address = '', query] = value.slice(scheme.length).split(/[?#]/);
   if (value.includes('@', scheme.length + address.length)) return HIDDEN;
   return scheme + address.replace(/^.*@/s, `${HIDDEN}@`) + (query === undefined ? '' : `?${HIDDEN}`);
+}
+
+/** Also hides the path of an HTTP URL, in which many webhooks have their token. */
+export function redactedTarget(target: v1.PushTarget | undefined): v1.PushTarget | undefined {
+  if (target === undefined) return undefined;
+  const url = redactedConfigValue('topic', 'target.url', target.url);
+  return { ...target, url: /^grpcs?:/.test(url) ? url : url.replace(/^(\w+:\/\/[^/]*\/).+/s, `$1${HIDDEN}`) };
 }
 
 const SAFE_OPTION = /^\/(compatibilityGroup|(default|override)RuleSet\/\w+Rules\/(name|kind|type|mode))$/;

@@ -7,13 +7,13 @@
  *   4  the broker's static configuration: file, environment or flags
  *   5  the built-in default
  *
- * `_sql` and `_schemas` hold the only copy of their state, so they have no retention limits, whoever created or altered
+ * SHARED_TOPICS hold the only copy of their state, so they have no retention limits, whoever created or altered
  * them.
  */
 import type { ConfigEntry } from '@barnabas/common/config';
 import { v1 } from '@barnabas/protocol';
 import { AUDIT_TOPIC_DEFAULTS, stopsAuditLog } from './audit-topic-config.js';
-import { AUDIT_TOPIC, SCHEMAS_TOPIC, SQL_TOPIC } from '../topic-name.js';
+import { AUDIT_TOPIC, SHARED_TOPICS } from '../topic-name.js';
 import { groupConfig } from './group-config.js';
 import type { ConfigResource, MetadataImage } from '../image.js';
 import { clientMetricsConfig } from './client-metrics-config.js';
@@ -172,7 +172,7 @@ function* topicValues(
   key: TopicConfigKey,
   broker: ConfiguredBroker,
 ): Generator<v1.ConfigSynonym> {
-  if ((topic === SQL_TOPIC || topic === SCHEMAS_TOPIC) && (key === 'retention.ms' || key === 'retention.bytes'))
+  if ((key === 'retention.ms' || key === 'retention.bytes') && SHARED_TOPICS.includes(topic))
     yield { key, value: '-1', source: v1.ConfigSource.DEFAULT_CONFIG };
   const value = image.configs.of({ type: 'topic', name: topic }).get(key);
   const auditDefault = topic === AUDIT_TOPIC ? AUDIT_TOPIC_DEFAULTS[key] : undefined;

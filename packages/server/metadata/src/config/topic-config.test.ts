@@ -157,14 +157,17 @@ test('normalizes topic configuration values before storing them', () => {
   expect(() => describeConfigKey('broker', 'retention.ms')).toThrow(/nearest known key is log.retention.ms/);
 });
 
-test.each(['_sql', '_schemas'])('%s has no retention limits, whatever is set on it or on the brokers', (topic) => {
-  const image = imageWith(
-    [
-      ['topic', topic, 'retention.ms', '1000'],
-      ['broker', '', 'log.retention.bytes', '1000'],
-    ],
-    topic,
-  );
-  expect(effectiveTopicConfig(image, topic)).toMatchObject({ 'retention.ms': -1, 'retention.bytes': -1 });
-  expect(effectiveTopicConfig(image, 'clicks')).toMatchObject({ 'retention.bytes': 1000 });
-});
+test.each(['_sql', '_schemas', '_barnabas_calls'])(
+  '%s has no retention limits, whatever is set on it or on the brokers',
+  (topic) => {
+    const image = imageWith(
+      [
+        ['topic', topic, 'retention.ms', '1000'],
+        ['broker', '', 'log.retention.bytes', '1000'],
+      ],
+      topic,
+    );
+    expect(effectiveTopicConfig(image, topic)).toMatchObject({ 'retention.ms': -1, 'retention.bytes': -1 });
+    expect(effectiveTopicConfig(image, 'clicks')).toMatchObject({ 'retention.bytes': 1000 });
+  },
+);
