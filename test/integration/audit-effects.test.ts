@@ -12,6 +12,7 @@ import type { AuditRecord } from '@barnabas/protocol';
 import type { Channel, MessageStream } from '@barnabas/rpc';
 import { RPCS, SERVICES, TOPIC } from '../../packages/assembly/node/src/test-kit/rpc-table.js';
 import { addressOf, Nodes, until } from '../support/nodes.js';
+import { reservePort } from '../support/ports.js';
 import { basic, SecuredNode } from '../support/secured-node.js';
 
 const METHODS = SERVICES.filter(({ fullName }) => !fullName.includes('.internal.')).flatMap((service) =>
