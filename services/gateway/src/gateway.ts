@@ -38,6 +38,7 @@ import { serverEnvironment, service, watchPauses } from '@barnabas/rpc';
 import type {
   BoundAddress,
   Connector,
+  DynamicServices,
   Environment,
   NotReady,
   Role,
@@ -326,6 +327,10 @@ class GatewayRole implements Gateway {
 
   get failed(): Promise<never> {
     return this.#failure.promise;
+  }
+
+  get dynamicServices(): DynamicServices | undefined {
+    return this.#edges.find(({ dynamicServices }) => dynamicServices !== undefined)?.dynamicServices;
   }
 
   get httpPort(): number | undefined {

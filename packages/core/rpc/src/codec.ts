@@ -15,6 +15,12 @@ import type { MessageType } from './types.js';
 /** The identity function that grpc-js gets as its encoder and decoder. */
 export const asBytes = (bytes: Buffer): Buffer => bytes;
 
+/** The type of messages that pass through undecoded. */
+export const RawMessage: MessageType<Uint8Array> = {
+  encode: (bytes) => ({ finish: () => bytes }),
+  decode: (bytes) => bytes,
+};
+
 /** Null until the message is first sent. */
 const sharedEncodings = new WeakMap<object, Uint8Array | null>();
 

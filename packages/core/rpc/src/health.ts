@@ -5,6 +5,8 @@
  */
 import { BarnabasError } from '@barnabas/protocol';
 import { Reader, Writer } from 'protobufjs/minimal.js';
+import { isBuiltInService } from './dynamic-services.js';
+import type { DynamicServices } from './dynamic-services.js';
 import { service } from './role.js';
 import type { ServiceRegistration } from './role.js';
 import type { MessageType, ResponseStream } from './types.js';
@@ -92,27 +94,44 @@ export const HealthDefinition = {
 
 type WatchStream = ResponseStream<{ status: ServingStatus }>;
 
-/** The health of a node (named '') and of each of its services. */
+/** The health of a node (named '') and of each of its services. A dynamic service has the health of the node. */
 export class Health {
   readonly service: ServiceRegistration;
   readonly #statuses: Map<string, ServingStatus>;
   readonly #watchers = new Map<WatchStream, string>();
+  #dynamicNames: ReadonlySet<string> = new Set();
 
-  constructor(services: readonly string[]) {
+  constructor(
+    services: readonly string[],
+    private readonly dynamic?: DynamicServices,
+  ) {
     this.#statuses = new Map(['', ...services].map((name) => [name, NOT_SERVING]));
     const openMethods = Object.values(HealthDefinition.methods).map(({ name }) => name);
     const registration = service(HealthDefinition, {
-      check: async (request) => ({ status: this.#check(request.service) }),
+      check: async (request) => ({ status: await this.#check(request.service) }),
       watch: (request, stream) => this.#watch(request.service, stream),
       list: async () => ({ statuses: this.#statuses }),
     });
     this.service = { ...registration, openMethods };
+    dynamic?.watch((names) => this.#setDynamicNames(new Set(names)));
   }
 
   set(name: string, serving: boolean): void {
     const status = serving ? SERVING : NOT_SERVING;
+    this.#update(name, status);
+    if (name === '') for (const dynamicName of this.#dynamicNames) this.#update(dynamicName, status);
+  }
+
+  #setDynamicNames(names: ReadonlySet<string>): void {
+    for (const name of this.#dynamicNames) if (!names.has(name)) this.#update(name, SERVICE_UNKNOWN);
+    this.#dynamicNames = names;
+    for (const name of names) this.#update(name, this.#statuses.get('') ?? NOT_SERVING);
+  }
+
+  #update(name: string, status: ServingStatus): void {
     if (this.#statuses.get(name) === status) return;
-    this.#statuses.set(name, status);
+    if (status === SERVICE_UNKNOWN) this.#statuses.delete(name);
+    else this.#statuses.set(name, status);
     for (const [stream, watched] of this.#watchers) {
       if (watched === name) stream.write({ status });
     }
@@ -124,7 +143,8 @@ export class Health {
     for (const stream of this.#watchers.keys()) stream.end();
   }
 
-  #check(name: string): ServingStatus {
+  async #check(name: string): Promise<ServingStatus> {
+    if (!this.#statuses.has(name) && !isBuiltInService(name)) await this.dynamic?.refresh();
     const status = this.#statuses.get(name);
     if (status !== undefined) return status;
     throw new BarnabasError('RESOURCE_NOT_FOUND', `This node does not serve a service named ${name}`, {

@@ -10,6 +10,15 @@ export {
   REQUEST_ID_HEADER,
 } from './caller.js';
 export type { Caller } from './caller.js';
+export { isBuiltInService } from './dynamic-services.js';
+export type {
+  DynamicServices,
+  MetadataEntries,
+  RawRequest,
+  RawResponse,
+  ServiceDescriptors,
+  StatusName,
+} from './dynamic-services.js';
 export * from './types.js';
 export * from './role.js';
 export { createConnector } from './channel-connector.js';

@@ -10,17 +10,16 @@ import { assert } from '@barnabas/common';
 import { toBarnabasError } from '@barnabas/protocol';
 import { status as Status } from '@grpc/grpc-js';
 import type { MethodDefinition as LoadedMethod } from '@grpc/proto-loader';
-import { decodeRequest } from './codec.js';
+import { decodeRequest, RawMessage } from './codec.js';
 import type { DescriptorIndex } from './descriptor-index.js';
+import type { DynamicServices, ServiceDescriptors } from './dynamic-services.js';
 import { service } from './role.js';
 import type { ServiceRegistration } from './role.js';
-import type { MessageStream, MessageType } from './types.js';
+import type { MessageStream } from './types.js';
 
 const VERSIONS = ['v1', 'v1alpha'] as const;
 
 /** Reflection messages pass through as bytes: their schema is among the descriptors, and loaded with them. */
-const Bytes: MessageType<Uint8Array> = { encode: (bytes) => ({ finish: () => bytes }), decode: (bytes) => bytes };
-
 function definition(version: (typeof VERSIONS)[number]) {
   return {
     name: 'ServerReflection',
@@ -28,9 +27,9 @@ function definition(version: (typeof VERSIONS)[number]) {
     methods: {
       serverReflectionInfo: {
         name: 'ServerReflectionInfo',
-        requestType: Bytes,
+        requestType: RawMessage,
         requestStream: true,
-        responseType: Bytes,
+        responseType: RawMessage,
         responseStream: true,
       },
     },
@@ -53,26 +52,34 @@ interface Loaded {
   readonly methods: ReadonlyMap<string, LoadedMethod<object, object>>;
 }
 
-/** Returns registrations for both versions, which list `services` and themselves. */
-export function reflectionServices(services: readonly string[]): ServiceRegistration[] {
-  const listed = [...services, ...VERSIONS.map((version) => definition(version).fullName)].sort();
+/** Returns registrations for both versions, which list `services`, the dynamic services and themselves. */
+export function reflectionServices(services: readonly string[], dynamic?: DynamicServices): ServiceRegistration[] {
+  const listed = [...services, ...VERSIONS.map((version) => definition(version).fullName)];
   let loading: Promise<Loaded> | undefined;
   return VERSIONS.map((version) => {
     const served = definition(version);
     return service(served, {
-      serverReflectionInfo: (stream) =>
+      serverReflectionInfo: (stream, { caller }) => {
+        // A client caches the files of a stream, so all of its responses describe the same services.
+        let described: Promise<readonly ServiceDescriptors[]> | undefined;
+        let index: DescriptorIndex | undefined;
         respondInOrder(stream, async (bytes) => {
           loading ??= load();
-          const { index, methods } = await loading;
+          const { index: builtIn, methods } = await loading;
+          described ??= dynamic?.describe().then((all) => all.filter((one) => one.isVisibleTo(caller)));
+          const added = (await described) ?? [];
+          index ??= builtIn.withServices(added);
+          const names = [...listed, ...added.map(({ name }) => name)].sort();
           const method = methods.get(served.fullName);
           assert(method !== undefined, 'the descriptors must include both reflection versions', {
             service: served.fullName,
           });
           const decode = (): ReflectionRequest => method.requestDeserialize(Buffer.from(bytes)) as ReflectionRequest;
           const request = decodeRequest({ decode }, bytes, served.fullName);
-          const response = { valid_host: request.host, original_request: request, ...respond(request, index, listed) };
+          const response = { valid_host: request.host, original_request: request, ...respond(request, index, names) };
           return method.responseSerialize(response);
-        }),
+        });
+      },
     });
   });
 }

@@ -16,6 +16,7 @@ import type {
   Tracer,
 } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
+import type { DynamicServices } from './dynamic-services.js';
 import type { FaultListener, Handlers, MessageStream, MethodDefinition, ServiceDefinition } from './types.js';
 
 /** The dependencies that a role or a client gets from outside: time, randomness, logging, metrics and tracing. */
@@ -118,6 +119,8 @@ export interface NotReady {
 export interface Role {
   readonly name: 'controller' | 'broker' | 'gateway';
   readonly services: readonly ServiceRegistration[];
+  /** Served on the role's listeners, in addition to `services`. */
+  readonly dynamicServices?: DynamicServices | undefined;
   /** Resolves when the role is serving. Called once. */
   start(bound: BoundAddress): Promise<void>;
   /**

@@ -184,7 +184,7 @@ function nameOfStatus(code: Status, details: string): ErrorName {
 /**
  * Truncates the text and makes it well-formed, because a lone surrogate makes grpc-js throw while writing the trailers.
  */
-function headerText(text: string): string {
+export function headerText(text: string): string {
   const wellFormed = Buffer.from(text.slice(0, MAX_TEXT), 'utf8').toString('utf8');
   return text.length > MAX_TEXT ? `${wellFormed}…` : wellFormed;
 }

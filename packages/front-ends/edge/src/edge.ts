@@ -14,7 +14,7 @@ import type { Address, NamedAddress } from '@barnabas/common/config';
 import type { HttpSite } from '@barnabas/common/node';
 import type { MetadataPublisher } from '@barnabas/metadata';
 import type { CallerAccess, LocalServer, PortAccess, SessionStore } from '@barnabas/api';
-import type { FaultListener, ServerEnvironment, ServiceRegistration } from '@barnabas/rpc';
+import type { DynamicServices, FaultListener, ServerEnvironment, ServiceRegistration } from '@barnabas/rpc';
 
 /** The dependencies that a node provides to each edge. */
 export interface EdgeParts {
@@ -46,6 +46,8 @@ export interface EdgeParts {
 export interface Edge {
   /** The gRPC services that the gateway serves alongside those of the log. */
   readonly services?: readonly ServiceRegistration[];
+  /** Services that come and go while the gateway runs. Only one edge can have them. */
+  readonly dynamicServices?: DynamicServices;
   /** If true, a browser that requests the root path is redirected to this edge's first site. */
   readonly isFront?: boolean;
   /** The edge's own listener, once it is listening. */

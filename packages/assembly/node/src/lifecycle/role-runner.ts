@@ -206,6 +206,7 @@ export class RoleRunner {
           ...listen.options,
           listen: { host, port: listen.port },
           services,
+          dynamicServices: role.dynamicServices,
           logger,
           onFault,
           memory: this.#options.memory,

@@ -15,6 +15,7 @@
  *   deadline                                 long-deadlines.ts sets the deadlines that grpc-js would truncate
  *   metadataSent                             a unary response's headers are constant, and grpc-js builds them each time
  *   metadata.internalRepr                    lists a call's headers without copying them into an object first
+ *   handlers                                 the public API has no handler for methods that are not registered
  *   http2Server.listen                       binds to `::`, which fails on a machine without IPv6
  *   tcpConnect                               has no timeout: a dead host would block a channel for the two minutes that
  *                                            the kernel keeps trying to connect
@@ -26,6 +27,7 @@
 import { InvariantError } from '@barnabas/common';
 import { hostToListenOn } from '@barnabas/common/hosts';
 import { callerDisconnected } from '../call-errors.js';
+import { asBytes } from '../codec.js';
 import type {
   Metadata,
   MetadataValue,
@@ -89,6 +91,15 @@ export function sendUnaryHeaders(call: BaseCall): void {
 /** Returns the call that the last server interceptor has created for a handler's call. */
 export function interceptedCallOf(call: object): unknown {
   return (call as { readonly call: unknown }).call;
+}
+
+/** Passes the calls of unregistered methods to a unary handler, if `accepts` returns true for their path. */
+export function handleOtherPaths(server: Server, accepts: (path: string) => boolean, func: unknown): void {
+  const { handlers } = server as unknown as { readonly handlers: Map<string, object> };
+  const registered = handlers.get.bind(handlers);
+  handlers.get = (path) =>
+    registered(path) ??
+    (accepts(path) ? { func, serialize: asBytes, deserialize: asBytes, type: 'unary', path } : undefined);
 }
 
 /** A server's open connections. */

@@ -64,6 +64,8 @@ export class MeteredCall implements Call, RequestSink, Transfer {
   /** Takes a stream's messages while none is queued in grpc-js. */
   receiver: DirectReceiver | undefined;
   watchIndex: number | undefined;
+  /** Runs before the request is read. If it returns a status, the call ends with that. */
+  precondition: (() => Promise<WireStatus | undefined> | WireStatus | undefined) | undefined;
   readonly #reader: RequestReader;
   readonly #fixedUse: 'requests' | 'connections';
   #fixedBytes: number;
@@ -143,6 +145,12 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     return message instanceof Promise
       ? message.then((decoded) => this.#onDecoded(decoded, bytes.length))
       : this.#onDecoded(message, bytes.length);
+  }
+
+  /** Like `decode`, for a unary request that is handled as bytes. */
+  takeRaw(): Buffer {
+    this.#hasDecoded = true;
+    return this.unaryRequest;
   }
 
   #onDecoded(message: unknown, bytes: number): unknown {
@@ -273,7 +281,8 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     this.stream.resume();
     if (!(this.route.isInternal && this.connection.isNode)) this.connection.budget.watch(this);
     if (this.tryReserve(this.#fixedBytes, this.#fixedUse) || this.#tryReserveForGateway()) {
-      if (this.route.kind === 'unary' || this.route.isReserved) this.base.start(listener);
+      if (this.precondition !== undefined) this.#startUnless(this.precondition(), listener);
+      else if (this.route.kind === 'unary' || this.route.isReserved) this.base.start(listener);
       else streamStarts.add(() => this.base.start(listener));
       return;
     }
@@ -282,6 +291,13 @@ export class MeteredCall implements Call, RequestSink, Transfer {
     this.account.charge(this.#fixedUse, this.#fixedBytes);
     this.connection.budget.counts.rejections += 1;
     this.onRejected();
+  }
+
+  #startUnless(status: Promise<WireStatus | undefined> | WireStatus | undefined, listener: Listener): void {
+    if (status instanceof Promise) void status.then((settled) => this.#startUnless(settled, listener));
+    else if (this.#isClosed || this.#hasStatus) return;
+    else if (status === undefined) this.base.start(listener);
+    else this.sendStatus(status);
   }
 
   startRead(): void {

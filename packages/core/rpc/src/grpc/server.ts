@@ -3,7 +3,7 @@ import { MemoryBudget, present, silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
-import type { Http2Session } from 'node:http2';
+import type { Http2Session, Http2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type {
@@ -21,9 +21,11 @@ import { ConnectionGuard } from '@barnabas/common/connection-guard';
 import { ListenerAdmission } from '../admission.js';
 import type { CallAdmission, ListenerIdentity } from '../admission.js';
 import { callContext, Cancellation } from '../call-context.js';
-import { asBytes, encodeMessageSliced } from '../codec.js';
+import { asBytes, encodeMessage, encodeMessageSliced, RawMessage } from '../codec.js';
 import { routesOf } from '../dispatch.js';
 import type { DispatchOptions, Route } from '../dispatch.js';
+import { isBuiltInService } from '../dynamic-services.js';
+import type { DynamicServices, RawResponse } from '../dynamic-services.js';
 import { Health } from '../health.js';
 import { serverLimits } from '../limits.js';
 import type { ConnectionAge, ServerLimits } from '../limits.js';
@@ -35,10 +37,11 @@ import type { ListenerTls } from '../tls/credentials.js';
 import { toWireStatus } from '../wire-status.js';
 import { gateConnections } from './connection-gate.js';
 import type { ConnectionGate } from './connection-gate.js';
-import { connectionOf, interceptedCallOf, metadataEntries, peerFacts, tuneServer } from './grpc-internals.js';
+import { connectionOf, handleOtherPaths, interceptedCallOf, metadataEntries, peerFacts, tuneServer } from './grpc-internals.js';
 import { hideLongDeadline, restoreLongDeadline } from './long-deadlines.js';
 import { MeteredCall } from './metered-call.js';
 import { MeteredConnection } from './metered-connection.js';
+import { metadataOf, trailersOf, wireStatusOf } from './raw-calls.js';
 import { rejectKafkaClients } from './reject-kafka-clients.js';
 import './disable-grpc-logging.js';
 import type { BaseCall, Sessions } from './grpc-internals.js';
@@ -58,6 +61,8 @@ export interface ServeOptions {
   /** Port 0 lets the system choose. */
   readonly listen: { readonly host: string; readonly port: number };
   readonly services: readonly ServiceRegistration[];
+  /** Receives the calls of all methods outside the built-in packages. */
+  readonly dynamicServices?: DynamicServices | undefined;
   readonly tls?: ServerTls | ListenerTls | undefined;
   /**
    * The listener's name and how it identifies callers. By default it is unnamed, and every caller is User:ANONYMOUS.
@@ -83,13 +88,18 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   const budget = options.memory ?? new MemoryBudget(Number.MAX_SAFE_INTEGER, systemTimers);
   const connections = new WeakMap<Http2Session, MeteredConnection>();
   const routesByPath = new Map<string, Route>();
+  const { dynamicServices } = options;
   const meter = (path: string, call: BaseCall): unknown => {
     const { session } = call.stream;
     const connection = session && connections.get(session);
     // grpc-js starts no handler for a stream that has already been destroyed.
     if (connection === undefined) return call;
     restoreLongDeadline(call);
-    return new MeteredCall(call, present(routesByPath.get(path), 'the route of a served path'), connection, limits);
+    const route = routesByPath.get(path);
+    const metered = new MeteredCall(call, route ?? present(dynamicRoute, 'the route of a served path'), connection, limits);
+    if (route === undefined && dynamicServices !== undefined)
+      metered.precondition = rejectionOf.bind(undefined, dynamicServices, path);
+    return metered;
   };
   const server = new Server({
     interceptors: [({ path }, call) => meter(path, call as BaseCall) as ServerInterceptingCall],
@@ -108,6 +118,11 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   const sessions = tuneServer(server, limits, connectionAge, (http2Server) => {
     guard.protect(http2Server);
     http2Server.prependListener('stream', hideLongDeadline);
+    if (dynamicServices !== undefined) {
+      http2Server.prependListener('stream', (stream, headers, _flags, raw: readonly string[] = []) => {
+        if (!routesByPath.has(headers[':path'] ?? '')) rawHeaders.set(stream, raw);
+      });
+    }
     http2Server.on('session', (session) =>
       connections.set(session, new MeteredConnection(session, budget, limits.streamWindowBytes)),
     );
@@ -119,18 +134,20 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   if (acceptsPlaintext) secure = server.createConnectionInjector(serverCredentials(tls));
 
   const names = options.services.map((service) => service.definition.fullName);
-  const health = new Health(names);
+  const health = new Health(names, dynamicServices);
   const open: DispatchOptions = { interceptors: [], logger, onFault: options.onFault };
   const guarded: DispatchOptions = { ...open, interceptors: options.interceptors ?? [] };
   const routes = [
     ...routesOf([health.service], open),
-    ...routesOf([...options.services, ...reflectionServices([...names, health.service.definition.fullName])], guarded),
+    ...routesOf([...options.services, ...reflectionServices([...names, health.service.definition.fullName], dynamicServices)], guarded),
   ];
   const admission = new ListenerAdmission(options.identity ?? { name: '' }, systemTimers);
   for (const route of routes) {
     routesByPath.set(`/${route.name}`, route);
     register(server, route, { limits, admission });
   }
+  const [dynamicRoute] = routesOf(dynamicServices === undefined ? [] : [registrationOf(dynamicServices)], guarded);
+  if (dynamicRoute !== undefined) handleOtherPaths(server, isDynamicPath, dynamicHandler(dynamicRoute, { limits, admission }));
 
   const port = await bind(server, options.listen, serverCredentials(acceptsPlaintext ? undefined : tls));
   return {
@@ -221,14 +238,10 @@ function register(server: Server, route: Route, parts: RouteParts): void {
 
 function unaryHandler(route: Route, { limits, admission }: RouteParts) {
   return (call: ServerUnaryCall<Buffer, Buffer>, respond: sendUnaryData<Buffer>): void => {
-    const cancellation = new Cancellation();
-    let responded = false;
-    call.once('cancelled', () => {
-      if (!responded) cancellation.abort(terminationError(call));
-    });
     const metered = interceptedCallOf(call) as MeteredCall;
+    const cancellation = cancellationOf(call, metered);
     const admitted = admissionOf(call, admission);
-    const context = contextOf(call, route, cancellation, admitted, undefined);
+    const context = contextOf(call, route.name, cancellation, admitted, undefined);
     const request = () => {
       metered.identify(context);
       return metered.decode(metered.unaryRequest);
@@ -246,16 +259,63 @@ function unaryHandler(route: Route, { limits, admission }: RouteParts) {
       )
       .then(
         (bytes) => {
-          responded = true;
           metered.onHandled();
           respond(null, bytes);
         },
         (error: unknown) => {
-          responded = true;
           metered.onHandled();
           respond(toWireStatus(route.classify(error)));
         },
       );
+  };
+}
+
+function cancellationOf(call: ServerUnaryCall<Buffer, Buffer>, metered: MeteredCall): Cancellation {
+  const cancellation = new Cancellation();
+  call.once('cancelled', () => {
+    if (metered.isHandling) cancellation.abort(terminationError(call));
+  });
+  return cancellation;
+}
+
+/** The headers of the calls of dynamic services, as they arrived. */
+const rawHeaders = new WeakMap<Http2Stream, readonly string[]>();
+
+const isDynamicPath = (path: string): boolean => /^\/[\w.]+\/\w+$/.test(path) && !isBuiltInService(path.slice(1));
+
+/** All dynamic methods share one route, so that their names cannot affect how they are metered. */
+function registrationOf(services: DynamicServices): ServiceRegistration {
+  const call = { name: 'Call', requestType: RawMessage, requestStream: false, responseType: RawMessage, responseStream: false };
+  return {
+    definition: { name: 'Dynamic', fullName: 'Dynamic', methods: { call } },
+    handlers: { call: services.call.bind(services) },
+  };
+}
+
+function rejectionOf(services: DynamicServices, path: string) {
+  const convert = (response: RawResponse | undefined) => response && wireStatusOf(response);
+  const routed = services.route(path.slice(1));
+  return routed instanceof Promise ? routed.then(convert) : convert(routed);
+}
+
+function dynamicHandler(route: Route, { limits, admission }: RouteParts) {
+  return async (call: ServerUnaryCall<Buffer, Buffer>, respond: sendUnaryData<Buffer>): Promise<void> => {
+    const metered = interceptedCallOf(call) as MeteredCall;
+    const admitted = admissionOf(call, admission);
+    const context = contextOf(call, call.getPath().slice(1), cancellationOf(call, metered), admitted, undefined);
+    const request = () => {
+      metered.identify(context);
+      return { message: metered.takeRaw(), metadata: metadataOf(rawHeaders.get(metered.stream) ?? []) };
+    };
+    metered.isHandling = true;
+    try {
+      const response = (await route.unary(request, context, admitted).finally(() => metered.onHandled())) as RawResponse;
+      const { status, message = Buffer.alloc(0), trailers } = response;
+      if (status !== 'OK') respond(wireStatusOf(response));
+      else respond(null, encodeMessage(RawMessage, message, limits.maxMessageBytes), trailers && trailersOf(trailers));
+    } catch (error) {
+      respond(toWireStatus(route.classify(error)));
+    }
   };
 }
 
@@ -271,7 +331,7 @@ function streamHandler(route: Route, { limits, admission }: RouteParts) {
       return;
     }
     const admitted = admissionOf(call, admission);
-    const context = contextOf(call, route, cancellation, admitted, metered.responses);
+    const context = contextOf(call, route.name, cancellation, admitted, metered.responses);
     const request = () => {
       metered.identify(context);
       return 'request' in call ? metered.decode(call.request) : undefined;
@@ -292,7 +352,7 @@ function admissionOf(call: ServerCall, admission: ListenerAdmission): CallAdmiss
 
 function contextOf(
   call: ServerCall,
-  route: Route,
+  method: string,
   cancellation: Cancellation,
   admission: CallAdmission,
   memory: StreamMemory | undefined,
@@ -300,7 +360,7 @@ function contextOf(
   const deadline = Number(call.getDeadline());
   return callContext(
     {
-      method: route.name,
+      method,
       peer: peerOf(call),
       timeoutMs: Number.isFinite(deadline) ? Math.max(0, deadline - Date.now()) : undefined,
       callers: admission.callers,
