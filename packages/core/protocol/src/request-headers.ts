@@ -12,6 +12,8 @@ export const REQUEST_HEADERS = {
   method: 'barnabas.call.method',
   /** On a call of a registered service: the caller's principal. */
   principal: 'barnabas.call.principal',
+  /** On a call of a registered service: the schema id, the request's type and the value's checksum. */
+  schema: 'barnabas.call.schema',
   /** On a call with an `idempotency-key`: the id that all of its retries share. Deliveries carry it as their id. */
   callId: 'barnabas.call.id',
 } as const;

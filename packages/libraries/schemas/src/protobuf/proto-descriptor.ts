@@ -39,6 +39,7 @@ interface FieldDescriptor {
   readonly type?: string;
   readonly typeName?: string;
   readonly defaultValue?: string;
+  readonly jsonName?: string;
   readonly oneofIndex?: number;
   readonly proto3Optional?: boolean;
   readonly options?: Options;
@@ -236,7 +237,7 @@ const entryName = (field: string): string =>
 
 function fieldDescriptor(field: ProtoField, types: Types, oneofs: readonly string[]): FieldDescriptor {
   const { name, number, label, type, oneof, options } = field;
-  const { default: value, ...others } = options;
+  const { default: value, json_name: jsonName, ...others } = options;
   return {
     name,
     number,
@@ -245,6 +246,7 @@ function fieldDescriptor(field: ProtoField, types: Types, oneofs: readonly strin
     ...(oneof === undefined ? {} : { oneofIndex: oneofs.indexOf(oneof) }),
     ...(oneofs.includes(`_${name}`) ? { oneofIndex: oneofs.indexOf(`_${name}`), proto3Optional: true } : {}),
     ...(value === undefined ? {} : { defaultValue: String(value) }),
+    ...(typeof jsonName === 'string' ? { jsonName } : {}),
     options: camelOptions(others),
   };
 }

@@ -4,14 +4,16 @@
  * two.
  */
 import { dottedName } from '@barnabas/common';
-import { common, parse, Root, Type } from 'protobufjs';
+import { common, parse, Root, Service, Type } from 'protobufjs';
 import type { Enum, Field, NamespaceBase } from 'protobufjs';
+import { readCallFrame } from '../format/call-frames.js';
 import { readIndexes, writeIndexes } from '../format/framing.js';
 import {
   bytesOf,
   checkedText,
   entriesOf,
   floatOf,
+  formatAlternatives,
   isFields,
   shorten,
   toInteger,
@@ -32,37 +34,62 @@ export function protoCodec(source: SchemaSource, message?: string, reader?: Sche
   const file = loadFile(source);
   const readerFile = reader === undefined ? undefined : loadFile(reader);
   const indexes = message === undefined ? [0] : file.indexesOf(message);
-  const type = file.typeAt(indexes);
-  const writtenType = (bytes?: Buffer): Type => (bytes === undefined ? type : file.typeAt(readIndexes(bytes).indexes));
+  // The file of a service may import all of its messages.
+  let first: Type | undefined;
+  const defaultType = (): Type => (first ??= file.typeAt(indexes));
+  const writtenType = (bytes?: Buffer): Type => {
+    if (bytes === undefined) return defaultType();
+    const call = readCallFrame(bytes);
+    return call === undefined ? file.typeAt(readIndexes(bytes).indexes) : file.root.lookupType(`.${call.type}`);
+  };
   const readType = (bytes?: Buffer): Type => {
     const written = writtenType(bytes);
     return readerFile === undefined ? written : readerFile.typeAt(readerFile.indexesOf(file.localName(written)));
   };
   return {
-    encode: (value) => Buffer.concat([writeIndexes(indexes), type.encode(toMessage(type, value, '')).finish()]),
+    encode: (value) =>
+      Buffer.concat([writeIndexes(indexes), defaultType().encode(toMessage(defaultType(), value, '')).finish()]),
     decode: (bytes) => {
       const read = readType(bytes);
-      return fromMessage(read, read.decode(bytes.subarray(readIndexes(bytes).end)) as unknown as Fields);
+      const encoded = readCallFrame(bytes)?.request ?? bytes.subarray(readIndexes(bytes).end);
+      return fromMessage(read, read.decode(encoded) as unknown as Fields);
     },
-    fields: (bytes) =>
-      new Map(
-        readType(bytes).fieldsArray.map((field) => [
-          field.name,
-          field.repeated ? { items: fieldTypeOf(field) } : fieldTypeOf(field),
-        ]),
-      ),
+    fields: (bytes) => {
+      const call = bytes && readCallFrame(bytes);
+      return fieldsOf(call === undefined ? [readType(bytes)] : requestTypesOf(file.root, call.method));
+    },
     typeName: (bytes) => writtenType(bytes).fullName.slice(1),
   };
 }
 
+/** The request types of all unary methods of a method's service, because their calls share a topic. */
+function requestTypesOf(root: Root, method: string): readonly Type[] {
+  const service = root.lookup(`.${method.split('/')[0]}`);
+  return (service instanceof Service ? service.methodsArray : []).flatMap((one) =>
+    one.requestStream === true || one.responseStream === true ? [] : (one.resolvedRequestType ?? []),
+  );
+}
+
+function fieldsOf(types: readonly Type[]): ReadonlyMap<string, FieldType> {
+  const fields = new Map<string, FieldType>();
+  for (const field of types.flatMap(({ fieldsArray }) => fieldsArray)) {
+    const type = field.repeated ? { items: fieldTypeOf(field) } : fieldTypeOf(field);
+    const earlier = fields.get(field.name) ?? type;
+    fields.set(field.name, JSON.stringify(earlier) === JSON.stringify(type) ? type : formatAlternatives([earlier, type]));
+  }
+  return fields;
+}
+
 interface LoadedFile {
+  readonly root: Root;
   typeAt(indexes: readonly number[]): Type;
   indexesOf(message: string): readonly number[];
   /** The name without the package. */
   localName(type: Type): string;
 }
 
-function loadFile({ text, references }: SchemaSource): LoadedFile {
+/** Loads a file and its imports. Throws an Error if a type is not defined. */
+export function loadRoot({ text, references }: SchemaSource): Root {
   const root = new Root();
   const files = new Map([
     ...Object.entries(KNOWN_FILES),
@@ -70,6 +97,11 @@ function loadFile({ text, references }: SchemaSource): LoadedFile {
   ]);
   load(root, text, files, new Set());
   root.resolveAll();
+  return root;
+}
+
+function loadFile(source: SchemaSource): LoadedFile {
+  const [root, { text }] = [loadRoot(source), source];
   const { root: standaloneRoot, package: name = '' } = withFieldIndexes(() =>
     parse(text, new Root(), { keepCase: true }),
   );
@@ -84,6 +116,7 @@ function loadFile({ text, references }: SchemaSource): LoadedFile {
     return root.lookupType(found.fullName);
   };
   return {
+    root,
     typeAt,
     indexesOf: (message) => indexesOf(own, message, name),
     localName: ({ fullName }) => fullName.slice(name === '' ? 1 : name.length + 2),

@@ -1,4 +1,5 @@
 /** The server-side schema registry: its topic and records, SchemaService, and the wire format for schema ids. */
+export { callSchemaOf } from '../format/call-frames.js';
 export { headerOf } from '../format/framing.js';
 export { SchemaRegistry } from './schema-registry.js';
 export type { SchemaRegistryParts } from './schema-registry.js';

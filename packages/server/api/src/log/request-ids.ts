@@ -23,6 +23,7 @@ import {
   COMPRESSION_TYPES,
   FIRST_CONTENT_SEQUENCE,
   FIRST_REQUEST_PRODUCER_ID,
+  METADATA_HEADER_PREFIX,
   crc32c,
   errorFromProto,
   errorToProto,
@@ -225,7 +226,7 @@ function* batchOf(
   );
 }
 
-/** Covers keys, values and headers. Timestamps and trace contexts are left out: a retry may renew them. */
+/** Covers keys, values and headers. Timestamps, trace contexts and a call's metadata are left out: a retry may renew them. */
 function* checksumOf(records: readonly v1.Record[]): Steps<number> {
   let crc = 0;
   const add = (bytes: Uint8Array | undefined): void => {
@@ -238,6 +239,7 @@ function* checksumOf(records: readonly v1.Record[]): Steps<number> {
     add(value);
     for (const header of headers) {
       if (header.key === 'traceparent' || header.key === 'tracestate') continue;
+      if (header.key.startsWith(METADATA_HEADER_PREFIX)) continue;
       add(Buffer.from(header.key));
       add(header.value);
     }
