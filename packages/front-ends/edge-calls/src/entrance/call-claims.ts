@@ -1,0 +1,86 @@
+/**
+ * Lets all attempts of a call with an idempotency key agree on one record. The first attempt appends a claim to the reply
+ * topic, on the condition that the key has none. Every attempt then writes the record that the claim describes, under a
+ * request id derived from the claim, so the log stores it once even if the first gateway dies in between.
+ *
+ * The request id alone would not do: requests with different record keys go to different partitions, and a retry must
+ * learn the correlation id under which the reply arrives.
+ */
+import { Producer } from '@barnabas/client';
+import { keyHistory } from '@barnabas/client/internals';
+import type { ClusterRouter } from '@barnabas/client/internals';
+import { MINUTE_MS } from '@barnabas/common';
+import { BarnabasError, conflictOf, toBarnabasError } from '@barnabas/protocol';
+import { IDEMPOTENCY_KEY } from './call-records.js';
+import type { ReplyTerms } from './call-records.js';
+
+/** The stored value, as JSON. */
+interface ClaimValue {
+  /** The hash of the request. */
+  readonly digest: string;
+  readonly atMs: number;
+  /** Absent for a one-way call. */
+  readonly reply?: ReplyTerms | undefined;
+}
+
+export interface Claim extends ClaimValue {
+  /** In partition 0 of the reply topic. */
+  readonly offset: number;
+}
+
+/** Partitions remember a request id for at least this long. */
+const WINDOW_MS = 10 * MINUTE_MS;
+const TIMEOUT_MS = 30_000;
+const PRODUCER_OPTIONS = {
+  lingerMs: 0,
+  allowAutoCreateTopics: false,
+  deliveryTimeoutMs: TIMEOUT_MS,
+  requestTimeoutMs: TIMEOUT_MS / 2,
+  maxBlockMs: TIMEOUT_MS,
+};
+
+export class CallClaims {
+  #producer: Producer | undefined;
+
+  constructor(private readonly router: ClusterRouter) {}
+
+  /**
+   * Returns the claim that is in force, which is a new one if there is none, or if it is `outdated`. Throws
+   * INVALID_REQUEST if that claim is for another request.
+   */
+  async claim(topic: string, callId: string, wanted: Omit<ClaimValue, 'atMs'>, outdated?: Claim): Promise<Claim> {
+    const { clock } = this.router.environment;
+    const key = `claim/${callId}`;
+    const producer = (this.#producer ??= new Producer(this.router, PRODUCER_OPTIONS));
+    for (let lastOffset = outdated?.offset ?? -1; ; ) {
+      const value = { ...wanted, atMs: clock.now() };
+      try {
+        const record = { topic, partition: 0, key, value: JSON.stringify(value) };
+        const [appended] = await producer.append([record], { expectedLastOffset: lastOffset });
+        return { ...value, offset: appended?.offset ?? 0 };
+      } catch (error) {
+        const conflict = conflictOf(toBarnabasError(error));
+        if (conflict === undefined) throw error;
+        lastOffset = conflict.actualOffset;
+      }
+      const found = lastOffset === -1 ? undefined : await this.#read(topic, key, lastOffset);
+      if (found === undefined || clock.now() - found.atMs >= WINDOW_MS) continue;
+      if (found.digest === wanted.digest) return found;
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        `This ${IDEMPOTENCY_KEY} was already used for a different request. Use a new key for each request.`,
+      );
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#producer?.close(0);
+  }
+
+  async #read(topic: string, key: string, from: number): Promise<Claim> {
+    const options = { partition: 0, from, isolationLevel: 'read_uncommitted', timeoutMs: TIMEOUT_MS } as const;
+    for await (const { value, offset } of keyHistory(this.router, topic, key, options))
+      return { ...(JSON.parse(String(value)) as ClaimValue), offset };
+    throw new BarnabasError('OPERATION_NOT_ATTEMPTED', `Another attempt with this ${IDEMPOTENCY_KEY} is being stored. Retry the call.`);
+  }
+}
