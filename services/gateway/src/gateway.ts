@@ -114,6 +114,7 @@ export interface Gateway extends Role {
 }
 
 const CLOCK_CHECK_TIMEOUT_MS = 5000;
+const CATCH_UP_MS = 1000;
 
 export function createGateway(options: GatewayOptions): Gateway {
   return new GatewayRole(options);
@@ -285,6 +286,7 @@ class GatewayRole implements Gateway {
       localServer: () => this.#localServer,
       services: () => this.services,
       follow: (publisher) => this.#follower.addPublisher(publisher),
+      catchUp: () => this.#catchUp(),
       sessions: sessionStore(this.#follower, controller),
       makeTopic: (name) => makeSharedTopic(name, { source: this.#follower, controller }),
       onFault: (error) =>
@@ -379,6 +381,16 @@ class GatewayRole implements Gateway {
   async checkReadiness(): Promise<NotReady | undefined> {
     const reason = this.#controller.isLeaderless ? await this.#survey.isolation() : undefined;
     return reason === undefined ? undefined : { reason };
+  }
+
+  async #catchUp(): Promise<void> {
+    if (this.#controller.isLeaderless) return;
+    try {
+      const { metadataOffset } = await this.#controller.autoCreateTopics({ names: [] }, { timeoutMs: CATCH_UP_MS });
+      await this.#follower.waitFor((image) => image.offset >= metadataOffset, CATCH_UP_MS);
+    } catch {
+      // Without a controller, the metadata does not change.
+    }
   }
 
   #makeClockCheck(clock: ClusterClock): ClockCheck {

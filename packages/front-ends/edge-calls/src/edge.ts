@@ -5,11 +5,15 @@ import type { Edge, EdgeParts, EdgeSettings } from '@barnabas/edge';
 import { CALLS_TOPIC } from '@barnabas/edge/local-server';
 import type { MetadataImage } from '@barnabas/edge/local-server';
 import { v1 } from '@barnabas/protocol';
-import { rejectAll, service } from '@barnabas/rpc';
+import { service } from '@barnabas/rpc';
 import type { CallsConfig } from './config.js';
 import type { CallParts } from './definitions/call-parts.js';
 import { DefinitionStore } from './definitions/definition-store.js';
+import { Entrance } from './entrance/entrance.js';
+import { ServiceCatalog } from './entrance/service-catalog.js';
 import { subscriptionHandlers } from './push/subscription-handlers.js';
+import { serviceHandlers } from './services/service-handlers.js';
+import { ServicePlans } from './services/service-schemas.js';
 import { DestinationGuard } from './targets/destination-guard.js';
 import { DESTINATIONS_KEY, LOOPBACK_DESTINATIONS } from './targets/destinations.js';
 
@@ -28,13 +32,21 @@ export function makeCalls(edge: EdgeParts, { config, isLoopbackOnly }: EdgeSetti
     destinations: new DestinationGuard(allowed, resolve),
     image: () => present(image, 'the metadata'),
   };
+  const plans = new ServicePlans(router);
+  const catalog = new ServiceCatalog(parts, plans, edge.catchUp);
+  const entrance = new Entrance(parts, router, catalog);
   const handlers = {
-    ...rejectAll(v1.CallServiceDefinition),
+    ...serviceHandlers(parts, plans),
     ...subscriptionHandlers(parts, () => ({ state: v1.PushState.UNSPECIFIED, problem: '' })),
   };
   return {
     services: [service(v1.CallServiceDefinition, handlers, onFault)],
-    start: async () => store.follow(),
+    ...(callers !== undefined && { dynamicServices: entrance }),
+    async start() {
+      catalog.start();
+      store.follow();
+    },
+    stop: (graceMs) => entrance.stop(graceMs),
     close: () => store.close(),
   };
 }

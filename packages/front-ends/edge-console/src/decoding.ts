@@ -6,7 +6,7 @@
 import type { BarnabasClient } from '@barnabas/client';
 import { stringifyJson } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
-import { headerOf, SchemaSerde } from '@barnabas/schemas';
+import { framedValue, headerOf, SchemaSerde } from '@barnabas/schemas';
 import type { SchemaReader } from '@barnabas/schemas';
 
 export interface Decoded {
@@ -15,8 +15,8 @@ export interface Decoded {
   readonly json: string;
 }
 
-/** Returns undefined if the bytes have no known schema or do not match it. */
-export type Decode = (bytes: Uint8Array | undefined) => Decoded | undefined;
+/** Returns undefined if the bytes have no known schema or do not match it. A value needs its record's headers. */
+export type Decode = (bytes: Uint8Array | undefined, headers?: readonly v1.Header[]) => Decoded | undefined;
 
 /** The maximum number of schemas preloaded from a topic's subjects. The newest are chosen. */
 const MAX_LOADED = 50;
@@ -32,8 +32,8 @@ export async function decodingOfTopic(client: BarnabasClient, topic: string): Pr
   return createDecoder(client, new Set(topicVersions.slice(-MAX_LOADED).map(({ id }) => id)));
 }
 
-export function decodingOfRecord(client: BarnabasClient, { key, value }: v1.ConsumedRecord): Promise<Decode> {
-  const ids = [key, value].flatMap((bytes) => (bytes === undefined ? [] : (headerOf(bytes)?.id ?? [])));
+export function decodingOfRecord(client: BarnabasClient, { key, value, headers }: v1.ConsumedRecord): Promise<Decode> {
+  const ids = [key, value && framedValue(value, headers)].flatMap((bytes) => (bytes === undefined ? [] : (headerOf(bytes)?.id ?? [])));
   return createDecoder(client, new Set(ids));
 }
 
@@ -45,7 +45,8 @@ async function createDecoder(client: BarnabasClient, ids: ReadonlySet<number>): 
     if (reader !== undefined) readers.set(id, reader);
   };
   await Promise.all([...ids].map(load));
-  return (bytes) => {
+  return (stored, headers = []) => {
+    const bytes = stored && framedValue(stored, headers);
     const reader = bytes === undefined ? undefined : readers.get(headerOf(bytes)?.id ?? -1);
     if (bytes === undefined || reader === undefined) return undefined;
     try {

@@ -24,12 +24,12 @@ const MAX_PARSED_BYTES = 64 * 1024;
 /** Adds the fields of a JSON value, for display as columns. */
 export function withFields(
   shown: ShownRecord,
-  { value }: v1.ConsumedRecord,
+  { value, headers }: v1.ConsumedRecord,
   decode?: Decode,
   maxText?: number,
 ): ShownRecord {
   if (value === undefined || value.length > MAX_PARSED_BYTES) return shown;
-  const fields = fieldsOf(jsonIn(decode?.(value)?.json ?? value), maxText);
+  const fields = fieldsOf(jsonIn(decode?.(value, headers)?.json ?? value), maxText);
   return fields.length === 0 ? shown : { ...shown, fields };
 }
 
@@ -65,7 +65,7 @@ export function matcherOf({ key, text, where }: Filters, decode: Decode, nowMs: 
     missingFields: () => (isTested ? [...missing] : []),
     matches: (record) => {
       if (wholeKey !== undefined && record.key?.equals(wholeKey) !== true) return false;
-      if (has !== undefined && !has(record.value) && !has(record.key)) {
+      if (has !== undefined && !has(record.value, record.headers) && !has(record.key)) {
         if (!record.headers.some((header) => has(header.value) || has(Buffer.from(header.key)))) return false;
       }
       if (filter === undefined) return true;
@@ -78,12 +78,12 @@ export function matcherOf({ key, text, where }: Filters, decode: Decode, nowMs: 
 }
 
 /** Returns a case-insensitive substring test. If the text is ASCII, the bytes are read as Latin-1 instead of UTF-8. */
-function finderOf(text: string, decode: Decode): (bytes: Buffer | undefined) => boolean {
+function finderOf(text: string, decode: Decode): (bytes: Buffer | undefined, headers?: readonly v1.Header[]) => boolean {
   const isPlain = /^[\x20-\x7e]*$/.test(text);
   const pattern = new RegExp(text.replaceAll(/[$()*+./?[\\\]^{|}]/g, String.raw`\$&`), isPlain ? 'i' : 'iu');
-  return (bytes) =>
+  return (bytes, headers) =>
     bytes !== undefined &&
-    (pattern.test(bytes.toString(isPlain ? 'latin1' : 'utf8')) || pattern.test(decode(bytes)?.json ?? ''));
+    (pattern.test(bytes.toString(isPlain ? 'latin1' : 'utf8')) || pattern.test(decode(bytes, headers)?.json ?? ''));
 }
 
 /** The fields of the value; failing that, `key`, `key.FIELD` and `header.NAME`. */
@@ -91,7 +91,7 @@ function fieldsIn(record: v1.ConsumedRecord, decode: Decode): Fields {
   const parsed = new Map<Buffer | undefined, unknown>();
   const jsonOf = (bytes: Buffer | undefined): unknown => {
     if (bytes === undefined) return undefined;
-    if (!parsed.has(bytes)) parsed.set(bytes, jsonIn(decode(bytes)?.json ?? bytes));
+    if (!parsed.has(bytes)) parsed.set(bytes, jsonIn(decode(bytes, record.headers)?.json ?? bytes));
     return parsed.get(bytes);
   };
   return (field) => {

@@ -50,7 +50,7 @@ export function showRecord(record: v1.ConsumedRecord, limits: TruncationLimits, 
     offset,
     timestamp: timestampMs,
     key: withDecoded(showBytes(key, limits), decode?.(key), limits),
-    value: withDecoded(showBytes(value, limits), decode?.(value), limits),
+    value: withDecoded(showBytes(value, limits), decode?.(value, record.headers), limits),
     headers: displayed.map(
       (header) => [truncateText(header.key, limits).text, showBytes(header.value, limits)] as const,
     ),

@@ -39,6 +39,8 @@ export interface EdgeParts {
   readonly follow: (publisher: MetadataPublisher) => void;
   /** Creates a topic that the edges of all nodes share, unless it already exists. */
   readonly makeTopic: (name: string) => Promise<void>;
+  /** Resolves when the node's metadata has the controller's earlier changes, or after a short timeout. */
+  readonly catchUp: () => Promise<void>;
   readonly sessions: SessionStore;
   readonly onFault: FaultListener;
 }

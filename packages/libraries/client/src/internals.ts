@@ -58,6 +58,7 @@ export { isSupportTopic, listUserTopics, supportTopicsAmong } from './admin/comp
 export { countRecordsFrom, endOfRecords, startOfNewestRecords, totalRecords } from './admin/offset-gaps.js';
 export { MAX_UNCOUNTED_OFFSETS, countPassedRecords, countQuery, recordsFound } from './offsets/record-counts.js';
 export type { CountedRange } from './offsets/record-counts.js';
+export { keyHistory } from './client/key-history.js';
 export { Replies } from './queue/replies.js';
 export type { ExpectedReply, RepliesOptions } from './queue/replies.js';
 export { readAuditEvents } from './admin/audit-events.js';

@@ -39,7 +39,13 @@ export function requiresClusterAlter(name: string, operation: string): boolean {
   return operation === 'READ' && name.endsWith(CALLS_TOPIC);
 }
 
+/** The subject of a file that a registered service imports. It belongs to the service's topic. */
+export const importSubject = (topic: string, path: string): string => `${topic}-import:${path}`;
+
+/** The reverse of `importSubject`. Undefined for other subjects. */
+export const importingTopic = (subject: string): string | undefined => /^([\w.-]+)-import:/.exec(subject)?.[1];
+
 /** The topic whose ACLs govern a registry subject: `orders` for `orders-value`, or else the subject's own name. */
 export function topicOfSubject(subject: string): string {
-  return subject.replace(/(?<=.)-(key|value)$/, '');
+  return importingTopic(subject) ?? subject.replace(/(?<=.)-(key|value)$/, '');
 }

@@ -1,6 +1,7 @@
 /**
  * Broker-side schema validation, enabled per topic by key.schema.validation and value.schema.validation. It checks the
- * schema id that serializers prefix to a key or value. The payload after the id is not validated.
+ * schema id that serializers prefix to a key or value. The payload after the id is not validated. A call of a
+ * registered service has its id in a header instead, and its key is one of its fields.
  *
  * Invariant: entries for one partition are appended in arrival order.
  */
@@ -8,7 +9,7 @@ import { InvariantError, runToEnd } from '@barnabas/common';
 import type { Steps } from '@barnabas/common';
 import { BarnabasError, BatchBudget, toBarnabasError } from '@barnabas/protocol';
 import type { Decompress } from '@barnabas/protocol';
-import { headerOf } from '@barnabas/schemas/registry';
+import { callSchemaOf, headerOf } from '@barnabas/schemas/registry';
 import type { SchemaRegistry } from '@barnabas/schemas/registry';
 import type { ReplicaPartition } from '../core/replica-partition.js';
 
@@ -38,7 +39,12 @@ export class SchemaIds {
       batches,
       (span, { header, content }) => {
         if (header.isControl) return;
+        const call = span.headers.length > 0 && callSchemaOf(content.subarray(span.valueAt, span.valueAt + span.valueLength), span.headers);
         for (const { part, ids } of this.rules) {
+          if (call) {
+            if (part === 'value') ids.add(call.id);
+            continue;
+          }
           const at = part === 'key' ? span.keyAt : span.valueAt;
           const length = part === 'key' ? span.keyLength : span.valueLength;
           if (length !== -1) ids.add(idOf(content.subarray(at, at + length), part, this.#topic));

@@ -149,6 +149,10 @@ export const RPCS: ReadonlyMap<string, Row> = new Map([
     putPushSubscription: [{ subscription: { name: GONE, topic } }, ['READ GROUP', 'READ TOPIC']],
     listPushSubscriptions: [{}],
     deletePushSubscription: [{ name: GONE }, 'DESCRIBE GROUP'],
+    // The permissions depend on the service that the files define, or that is stored.
+    registerService: [{}],
+    listRegisteredServices: [{}],
+    unregisterService: [{ name: GONE }],
   }),
   ...rows(keda.ExternalScalerDefinition, {
     isActive: [scaled, ['DESCRIBE GROUP', 'DESCRIBE TOPIC']],

@@ -3,6 +3,7 @@
  * decodable, the offset deltas must count from 0, and the record count must match. The max timestamp is recomputed,
  * because lookups by time and retention rely on it, and some clients leave it at -1.
  */
+import { REQUEST_HEADERS } from '../request-headers.js';
 import { BarnabasError } from '../errors.js';
 import { RecordReader } from './records.js';
 import type { RecordSpan } from './records.js';
@@ -19,8 +20,8 @@ export interface RecordsSummary {
   readonly hasNullKey: boolean;
 }
 
-/** The only headers that the check needs. */
-export const CHECKED_HEADERS: readonly Buffer[] = [Buffer.from(DELIVER_AT_HEADER)];
+/** The only headers that the check and schema validation need. */
+export const CHECKED_HEADERS: readonly Buffer[] = [Buffer.from(DELIVER_AT_HEADER), Buffer.from(REQUEST_HEADERS.schema)];
 export const NO_RECORDS: RecordsSummary = { earliestMs: -1, latestMs: -1, maxTimestamp: -1, hasNullKey: false };
 
 /** Sees each record, as positions in `reader.content`. It may throw to reject the batch. */

@@ -3,6 +3,7 @@ import { SharedState } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Timer } from '@barnabas/common';
 import { CALLS_TOPIC } from '@barnabas/edge/local-server';
+import { BarnabasError } from '@barnabas/protocol';
 import { Definitions } from './definitions.js';
 
 const POLL_MS = 1_000;
@@ -29,6 +30,17 @@ export class DefinitionStore extends SharedState<Definitions> {
   /** The listener receives complete states only: after each change, and every second. */
   watch(listener: (definitions: Definitions) => void): void {
     this.#listeners.push(listener);
+  }
+
+  /** Resolves with a state that includes all earlier changes, and rejects if that cannot be ensured. */
+  current(): Promise<Definitions> {
+    let hasCaughtUp = this.router.view.topic(CALLS_TOPIC) === undefined;
+    return this.read((state) => {
+      if (hasCaughtUp) return state;
+      // `read` catches up after an error, and then checks again.
+      hasCaughtUp = true;
+      throw new BarnabasError('BROKER_NOT_AVAILABLE', `Topic ${CALLS_TOPIC} has not been read yet`);
+    });
   }
 
   follow(): void {

@@ -1,5 +1,6 @@
 /** Converts a call to its record, and a reply or an error to the call's response (docs/protocols/calls.md). */
 import type { ConsumerRecord } from '@barnabas/client';
+import { QUEUE_HEADERS } from '@barnabas/client';
 import { METADATA_HEADER_PREFIX, REPLY_HEADERS, REQUEST_FAILURES, REQUEST_HEADERS } from '@barnabas/protocol';
 import type { BarnabasError, ErrorName, v1 } from '@barnabas/protocol';
 import type { MetadataEntries, RawResponse, StatusName } from '@barnabas/rpc';
@@ -34,7 +35,7 @@ export function addReplyTerms(headers: v1.Header[], replyTopic: string, { correl
     textHeader(REQUEST_HEADERS.correlationId, correlationId),
     textHeader(REQUEST_HEADERS.acceptsFailure, '1'),
   );
-  if (expiresAtMs !== undefined) headers.push(textHeader('barnabas.expires.at.ms', String(expiresAtMs)));
+  if (expiresAtMs !== undefined) headers.push(textHeader(QUEUE_HEADERS.expiresAt, String(expiresAtMs)));
 }
 
 const ERROR_STATUSES: readonly StatusName[] = [

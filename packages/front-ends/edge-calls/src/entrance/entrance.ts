@@ -201,7 +201,7 @@ export class Entrance implements DynamicServices {
     signal.throwIfAborted();
     const release = this.#waiting.admit(service, call.record.value?.length ?? 0);
     let expected: ExpectedReply | undefined;
-    const cancel = (): void => expected?.cancel(signal.reason ?? stopping());
+    const cancel = (): void => expected?.cancel(signal.reason);
     signal.addEventListener('abort', cancel);
     try {
       for (let outdated: Claim | undefined; ; ) {
@@ -210,7 +210,7 @@ export class Entrance implements DynamicServices {
         const terms = { correlationId: expected.correlationId, expiresAtMs };
         const claim = await (call.identity === undefined ? this.#write(call, terms) : this.#writeOnce(call, terms, outdated));
         if (!claim || claim.reply?.correlationId === terms.correlationId) return await expected.reply;
-        cancel();
+        expected.cancel(undefined);
         signal.throwIfAborted();
         expected = this.#waiting.follow(topic, claim);
         const reply = await expected.reply;
@@ -228,8 +228,7 @@ export class Entrance implements DynamicServices {
   }
 }
 
-const stopping = (): BarnabasError => (stopped ??= new BarnabasError('BROKER_NOT_AVAILABLE', 'The gateway is shutting down. The call may have been stored. Retry it.'));
-let stopped: BarnabasError | undefined;
+const stopping = (): BarnabasError => new BarnabasError('BROKER_NOT_AVAILABLE', 'The gateway is shutting down. The call may have been stored. Retry it.');
 
 function unimplemented(path: string, service: ServedService | undefined): RawResponse {
   const [name, method] = namesOf(path);

@@ -2,6 +2,7 @@
  * The rows that a batch query reads and returns. Rows from the first source of a SELECT are streamed as they are
  * read. All other inputs are loaded beforehand, so that expressions and joins can access them in memory.
  */
+import type { framedValue } from '@barnabas/schemas';
 import type { Connection } from '../pg-catalog/connection.js';
 import type { Column, Compiled, Row } from '../expressions/scope.js';
 import type { Expression, Query } from '../language/ast.js';
@@ -30,6 +31,8 @@ export interface Rows {
 }
 
 export interface InputRecord {
+  /** They name the schema of a registered service's call. */
+  readonly headers?: Parameters<typeof framedValue>[1];
   readonly topic: string;
   readonly key: Buffer | null;
   readonly value: Buffer | null;

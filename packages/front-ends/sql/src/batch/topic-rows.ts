@@ -43,12 +43,13 @@ export class TopicRows implements Rows {
     const reader = valueReader(relation, context.schemas);
     const timeAt = relation.columns.findIndex(({ name }) => name === relation.timestamp);
     for await (const record of context.records(relation, key)) {
-      const waiting = record.value === null ? undefined : reader.ready?.(record.value);
+      const value = record.value && (reader.frame?.(record.value, record.headers ?? []) ?? record.value);
+      const waiting = value === null ? undefined : reader.ready?.(value);
       if (waiting !== undefined) await waiting;
       let row: unknown[];
       try {
         const keyValues = record.key === null || keyColumns.length === 0 ? null : keys.deserialize(record.key);
-        row = rowOf(relation, reader, keyValues, record.value);
+        row = rowOf(relation, reader, keyValues, value);
       } catch (error) {
         context.onFailure(error as Error);
         continue;

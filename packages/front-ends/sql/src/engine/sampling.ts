@@ -2,9 +2,10 @@
  * Finds a topic's format and columns, so that users do not have to declare them. A registered schema decides the types that
  * it states. Other columns are inferred from the newest records, and older records refine their types.
  */
+import type { RegisteredSchema } from '@barnabas/client';
 import { startOfNewestRecords } from '@barnabas/client/internals';
 import { BarnabasError, parseJson } from '@barnabas/protocol';
-import { headerOf, SchemaSerde } from '@barnabas/schemas';
+import { frameCall, framedValue, headerOf, SchemaSerde } from '@barnabas/schemas';
 import type { FieldType } from '@barnabas/schemas';
 import type { SchemaDecoder } from '../planning/formats.js';
 import type { RelationColumn, ValueFormat } from '../planning/relation.js';
@@ -69,7 +70,8 @@ async function sample(
   let bytes = 0;
   let keys = 0;
   let records = 0;
-  for await (const { key, value } of inOrder({ log, signal: inTime, shared }, read)) {
+  for await (const { key, value: stored, headers } of inOrder({ log, signal: inTime, shared }, read)) {
+    const value = stored && framedValue(stored, headers);
     records += 1;
     if (key !== undefined && isText(key)) keys += 1;
     if (value === undefined) continue;
@@ -81,7 +83,7 @@ async function sample(
   }
   if (values.length === 0) {
     const schema = wantsKey ? undefined : await latestSchema(topic, client).catch(() => undefined);
-    const fields = schema && (await new SchemaSerde(client).reader(schema.id)).fields?.();
+    const fields = schema && ((await callFields(schemas, schema, topic)) ?? (await new SchemaSerde(client).reader(schema.id)).fields?.());
     if (fields !== undefined && fields.size > 0)
       return { format: 'schema', columns: new Members().declare(fields).columns };
     throw new BarnabasError(
@@ -101,8 +103,8 @@ async function sample(
     // The newest records are read again, and older ones may be larger than those.
     let remainingBytes = 2 * OLDER.bytes;
     try {
-      for await (const { value } of inOrder({ log, signal: inTime, shared }, earlier)) {
-        if (value !== undefined) yield Buffer.from(value);
+      for await (const { value, headers } of inOrder({ log, signal: inTime, shared }, earlier)) {
+        if (value !== undefined) yield Buffer.from(framedValue(value, headers));
         remainingBytes -= value?.length ?? 0;
         if (remainingBytes < 0) return;
       }
@@ -124,6 +126,15 @@ async function sample(
     (item) => !columns.columns.some((column) => column.name.toLowerCase() === item),
   );
   return { ...columns, columns: [{ name: name ?? 'the_key', type: VARCHAR, isKey: true }, ...columns.columns] };
+}
+
+/** The columns of a topic that has no calls yet, if it has the name of a service in its schema. */
+async function callFields(schemas: SchemaDecoder, { id, type }: RegisteredSchema, topic: string) {
+  if (type !== 'PROTOBUF') return undefined;
+  const call = frameCall(id, 'unknown', `${topic.replace(/\.dead$/, '')}/`, Buffer.alloc(0));
+  await schemas.ready(call);
+  const fields = schemas.fields?.(call);
+  return fields !== undefined && fields.size > 1 ? fields : undefined;
 }
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true });

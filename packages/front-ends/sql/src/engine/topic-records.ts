@@ -3,6 +3,7 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { Relation } from '../planning/relation.js';
 import type { SharedMemory } from '../batch/resource-limits.js';
+import { framedValue } from '@barnabas/schemas';
 import type { QueryContext, InputRecord } from '../batch/rows.js';
 import { Memory } from '../batch/resource-limits.js';
 import { inputOf, partitionsOf } from '../running/feed-records.js';
@@ -34,7 +35,7 @@ async function* read(
   if (kind === 'TABLE') {
     const memory = new Memory(maxBytes, shared);
     try {
-      for (const record of await newest(records, memory)) yield inputOf(record);
+      for (const record of await newest(records, memory, relation.valueFormat === 'schema')) yield inputOf(record);
     } finally {
       memory.releaseAll();
     }
@@ -44,7 +45,7 @@ async function* read(
 }
 
 /** A table's current rows: the latest record of each key, unless it is a tombstone. */
-async function newest(records: AsyncIterable<v1.ConsumedRecord>, memory: Memory): Promise<Iterable<v1.ConsumedRecord>> {
+async function newest(records: AsyncIterable<v1.ConsumedRecord>, memory: Memory, hasSchemas: boolean): Promise<Iterable<v1.ConsumedRecord>> {
   const rows = new Map<string, v1.ConsumedRecord>();
   const sizeOf = ({ key, value }: v1.ConsumedRecord): number =>
     RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);
@@ -56,8 +57,10 @@ async function newest(records: AsyncIterable<v1.ConsumedRecord>, memory: Memory)
     if (record.value === undefined) rows.delete(name);
     else {
       // A view would keep its whole batch alive.
-      rows.set(name, { ...record, key: Buffer.from(record.key), value: Buffer.from(record.value), headers: [] });
-      memory.take(sizeOf(record));
+      const value = Buffer.from(hasSchemas ? framedValue(record.value, record.headers) : record.value);
+      const row = { ...record, key: Buffer.from(record.key), value, headers: [] };
+      rows.set(name, row);
+      memory.take(sizeOf(row));
     }
   }
   return rows.values();
@@ -71,8 +74,8 @@ async function newestOfKey(
 ): Promise<readonly InputRecord[] | undefined> {
   try {
     let last: InputRecord | undefined;
-    for await (const { value, timestamp } of client.history(topic, key)) {
-      last = value === null ? undefined : { topic, key, value: Buffer.from(value), timestamp };
+    for await (const { value, timestamp, headers } of client.history(topic, key)) {
+      last = value === null ? undefined : { topic, key, value: Buffer.from(value), timestamp, headers };
     }
     return last === undefined ? [] : [last];
   } catch (error) {

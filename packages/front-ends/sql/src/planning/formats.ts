@@ -1,5 +1,6 @@
 /** Serialization of keys, values and rows. Bytes that do not match the definition cause an error for that record. */
 import { parseJson, stringifyJson } from '@barnabas/protocol';
+import { framedValue } from '@barnabas/schemas';
 import type { FieldType } from '@barnabas/schemas';
 import { Serdes } from '@barnabas/streams';
 import type { Serde } from '@barnabas/streams';
@@ -109,6 +110,8 @@ export const PASSED_KEY: Serde<KeyValues> = {
 
 /** Decodes a relation's record values to columns. */
 export interface ValueReader {
+  /** Returns a record's value in the form that `ready` and `read` take, if that depends on its headers. */
+  readonly frame?: typeof framedValue;
   /** If the value cannot be decoded yet, returns a promise that resolves when it can. */
   readonly ready?: (bytes: Buffer) => Promise<void> | undefined;
   /** Key columns are undefined in the result. */
@@ -143,6 +146,7 @@ export function valueReader({ columns, valueFormat }: Relation, schemas: SchemaD
       if (schemas === undefined) throw new Error('the schema registry is not available here');
       const isDated = columns.some(({ type }) => hasTime(type));
       return {
+        frame: framedValue,
         ready: (bytes) => schemas.ready(bytes),
         read: (bytes) =>
           rowFromObject(schemas.decode(bytes), isDated ? schemas.decode(bytes, { hasDates: true }) : undefined),

@@ -119,7 +119,8 @@ class RowReader implements Processor<KeyValues, Uint8Array, KeyValues, Row> {
   }
 
   process(record: StreamRecord<KeyValues, Uint8Array>): void | Promise<void> {
-    const value = record.value as Buffer | null;
+    const stored = record.value as Buffer | null;
+    const value = stored && (this.reader.frame?.(stored, record.headers) ?? stored);
     const waiting = value === null ? undefined : this.reader.ready?.(value);
     if (waiting === undefined) return this.#forward(record, value);
     return waiting.then(() => this.#forward(record, value));

@@ -1,5 +1,6 @@
 /** Feeds records into an in-memory query. */
 import type { v1 } from '@barnabas/protocol';
+import { framedValue } from '@barnabas/schemas';
 import type { SchemaDecoder } from '../planning/formats.js';
 import type { Relation } from '../planning/relation.js';
 import type { InputRecord } from '../batch/rows.js';
@@ -12,10 +13,10 @@ const TIME_SLICE_MS = 5;
 export const partitionsOf = ({ topic, partitions }: Relation): readonly TopicSelection[] =>
   Array.from({ length: partitions }, (_, partition) => ({ topic, partition, from: 'earliest', stopsAtEnd: true }));
 
-export function inputOf({ topic, key, value, timestampMs }: v1.ConsumedRecord): InputRecord {
+export function inputOf({ topic, key, value, timestampMs, headers }: v1.ConsumedRecord): InputRecord {
   const bytes = (of: Uint8Array | undefined): Buffer | null =>
     of === undefined ? null : Buffer.from(of.buffer, of.byteOffset, of.byteLength);
-  return { topic, key: bytes(key), value: bytes(value), timestamp: timestampMs };
+  return { topic, key: bytes(key), value: bytes(value), timestamp: timestampMs, headers };
 }
 
 export async function take(
@@ -24,10 +25,10 @@ export async function take(
   schemas: SchemaDecoder,
 ): Promise<readonly Change[]> {
   const input = inputOf(record);
-  const { topic, value } = input;
-  const waiting = value === null || !query.hasSchemas(topic) ? undefined : schemas.ready(value);
+  const value = input.value !== null && query.hasSchemas(input.topic) ? framedValue(input.value, record.headers) : undefined;
+  const waiting = value && schemas.ready(value);
   if (waiting !== undefined) await waiting;
-  const changes = query.take(input);
+  const changes = query.take(value === undefined ? input : { ...input, value });
   return query.isPending ? query.settled() : changes;
 }
 

@@ -33,6 +33,11 @@ export interface RepliesOptions {
   readonly allowAutoTopicCreation?: boolean;
   /** Called when reading has stopped and no request waits. The next request starts it again. */
   readonly onIdle?: () => void;
+  /**
+   * Receive only the reply to this request of another requester, which may have been written already. It follows these
+   * offsets by partition, and other partitions are read from their beginnings.
+   */
+  readonly earlier?: { readonly correlationId: string; readonly offsets: ReadonlyMap<number, number> };
 }
 
 /** A request that waits for its reply. */
@@ -95,14 +100,14 @@ export class Replies {
     private readonly options: RepliesOptions = {},
   ) {
     const { random } = router.environment;
-    this.#prefix = `${Array.from({ length: 3 }, () => random.below(2 ** 32).toString(36)).join('-')}.`;
+    this.#prefix = options.earlier?.correlationId ?? `${Array.from({ length: 3 }, () => random.below(2 ** 32).toString(36)).join('-')}.`;
   }
 
   /** Registers a request. It fails with REQUEST_TIMED_OUT after `timeoutMs`; without that, the caller must cancel it. */
   expect(timeoutMs?: number): ExpectedReply {
     if (this.#closed !== undefined) throw this.#closed;
     const { environment, options } = this.router;
-    const correlationId = this.#prefix + (this.#count++).toString(36);
+    const correlationId = this.options.earlier?.correlationId ?? this.#prefix + (this.#count++).toString(36);
     const cancel = (reason: unknown): void => this.#fail(correlationId, reason);
     const timer =
       timeoutMs === undefined
@@ -204,11 +209,12 @@ export class Replies {
 
   async #subscribe(reading: Reading): Promise<void> {
     const { router, topic } = this;
-    const { allowAutoTopicCreation = true } = this.options;
+    const { allowAutoTopicCreation = true, earlier } = this.options;
     const timeoutMs = this.#lookupTimeoutMs;
     const metadata = await router.view.ensureTopic(topic, { timeoutMs, allowAutoTopicCreation });
     const { topicId } = metadata;
-    const spec = reading.topicId === undefined ? ('latest' as const) : ('earliest' as const);
+    const known = reading.topicId === undefined ? earlier?.offsets : undefined;
+    const spec = reading.topicId === undefined && earlier === undefined ? ('latest' as const) : ('earliest' as const);
     const queries = this.#unread(reading, metadata).map((partition) => ({ topic, topicId, partition, spec }));
     if (this.#reading !== reading) return;
     const starts = await listOffsets(router, queries, { isolationLevel: FETCH.isolationLevel, timeoutMs });
@@ -218,7 +224,7 @@ export class Replies {
       reading.subscriptions.clear();
     }
     reading.topicId = topicId;
-    for (const { partition, offset } of starts) this.#read(reading, partition, offset);
+    for (const { partition, offset } of starts) this.#read(reading, partition, Math.max(offset, known?.get(partition) ?? 0));
     for (const waiting of this.#waiting.values()) {
       waiting.ready?.resolve();
       waiting.ready = undefined;

@@ -217,13 +217,16 @@ const SCHEMA: Record<keyof typeof v1.SchemaServiceDefinition.methods, Needs> = {
 const SQL: Record<keyof typeof v1.SqlServiceDefinition.methods, Needs> = { execute: nothing };
 
 /** The handlers check the permissions that depend on the stored definitions, and filter the lists. */
-const CALLS: Partial<Record<keyof typeof v1.CallServiceDefinition.methods, Needs>> = {
+const CALLS: Record<keyof typeof v1.CallServiceDefinition.methods, Needs> = {
   putPushSubscription: ({ subscription: given }: v1.PutPushSubscriptionRequest) => {
     const { name, topic } = v1.PushSubscription.create(given);
     return [...group('READ', name), ...each('READ', 'TOPIC', [topic || name])];
   },
   listPushSubscriptions: nothing,
   deletePushSubscription: ({ name }: v1.DeletePushSubscriptionRequest) => group('DESCRIBE', name),
+  registerService: nothing,
+  listRegisteredServices: nothing,
+  unregisterService: nothing,
 };
 
 /** KEDA requests also run as calls on the caller's behalf. They require DESCRIBE on the group and its topics. */

@@ -170,6 +170,17 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
       validateOnly,
     }),
   DeletePushSubscription: ({ name }: v1.DeletePushSubscriptionRequest) => changeOf('PUSH_SUBSCRIPTION', [name]),
+  RegisterService: (request: v1.RegisterServiceRequest, response?: v1.RegisterServiceResponse) => {
+    const { name, target, ...settings } = v1.RegisteredService.create(response?.service?.service ?? request.service);
+    return changeOf('SERVICE', [name], {
+      ...settings,
+      target: redactedTarget(target),
+      files: request.files.map(({ path }) => path),
+      ...(request.signingSecret !== undefined && { signingSecret: HIDDEN }),
+      validateOnly: request.validateOnly,
+    });
+  },
+  UnregisterService: ({ name }: v1.UnregisterServiceRequest) => changeOf('SERVICE', [name]),
 
   CreateDelegationToken: (request: v1.CreateDelegationTokenRequest, response?: v1.CreateDelegationTokenResponse) =>
     changeOf('DELEGATION_TOKEN', [response?.token?.tokenId ?? ''], request),

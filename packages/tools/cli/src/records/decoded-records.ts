@@ -3,12 +3,12 @@ import { stateRecordDecoder } from '@barnabas/broker';
 import type { BarnabasClient } from '@barnabas/client';
 import { messageOf } from '@barnabas/common/values';
 import { BarnabasError, stringifyJson } from '@barnabas/protocol';
-import { headerOf, SchemaSerde } from '@barnabas/schemas';
+import { framedValue, headerOf, SchemaSerde } from '@barnabas/schemas';
 import type { SchemaReader } from '@barnabas/schemas';
 import { CliError } from '../terminal/errors.js';
 import type { RecordPosition, PrintedRecord, RecordWriter } from './record-format.js';
 
-type Keyed = Pick<PrintedRecord, 'key' | 'value'>;
+type Keyed = Pick<PrintedRecord, 'key' | 'value'> & Partial<Pick<PrintedRecord, 'headers'>>;
 
 export class DecodedRecords {
   readonly #serde: SchemaSerde;
@@ -27,8 +27,10 @@ export class DecodedRecords {
   async prepare(topic: string, records: Iterable<Keyed>): Promise<void> {
     if (stateRecordDecoder(topic) !== undefined) return;
     const ids = new Set<number>();
-    for (const { key, value } of records) {
-      for (const bytes of [key, value]) {
+    for (const { key, value, headers = [] } of records) {
+      // The key of a call is one of its fields.
+      const framed = value && framedValue(value, headers);
+      for (const bytes of framed === value ? [key, value] : [framed]) {
         const id = bytes === null ? undefined : headerOf(bytes)?.id;
         if (id !== undefined && !this.#readers.has(id)) ids.add(id);
       }
@@ -55,9 +57,9 @@ export class DecodedRecords {
       const value = Buffer.from(stringifyJson(decodeState({ key: record.key, value: record.value })));
       return { offset, timestamp, headers, key: null, value };
     }
-    const read = (bytes: Uint8Array | null): Uint8Array | null => {
+    const read = (bytes: Uint8Array | null, stored = bytes): Uint8Array | null => {
       const reader = bytes === null ? undefined : this.#readers.get(headerOf(bytes)?.id ?? -1);
-      if (bytes === null || reader === undefined || reader === null) return bytes;
+      if (bytes === null || reader === undefined || reader === null) return stored;
       try {
         return Buffer.from(stringifyJson(reader.decode(bytes)));
       } catch (error) {
@@ -71,6 +73,8 @@ export class DecodedRecords {
     // Copy the fields by name, because the records of a batch expose them through getters.
     const { offset, timestamp, headers, deliveryCount } = record;
     const fields = { offset, timestamp, headers, ...(deliveryCount === undefined ? {} : { deliveryCount }) };
-    return { ...fields, key: read(record.key), value: read(record.value) };
+    const { key, value } = record;
+    const framed = value && framedValue(value, headers);
+    return { ...fields, key: framed === value ? read(key) : key, value: read(framed, value) };
   }
 }
