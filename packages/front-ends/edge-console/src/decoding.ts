@@ -33,7 +33,9 @@ export async function decodingOfTopic(client: BarnabasClient, topic: string): Pr
 }
 
 export function decodingOfRecord(client: BarnabasClient, { key, value, headers }: v1.ConsumedRecord): Promise<Decode> {
-  const ids = [key, value && framedValue(value, headers)].flatMap((bytes) => (bytes === undefined ? [] : (headerOf(bytes)?.id ?? [])));
+  const ids = [key, value && framedValue(value, headers)].flatMap((bytes) =>
+    bytes === undefined ? [] : (headerOf(bytes)?.id ?? []),
+  );
   return createDecoder(client, new Set(ids));
 }
 

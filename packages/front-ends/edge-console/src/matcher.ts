@@ -78,7 +78,10 @@ export function matcherOf({ key, text, where }: Filters, decode: Decode, nowMs: 
 }
 
 /** Returns a case-insensitive substring test. If the text is ASCII, the bytes are read as Latin-1 instead of UTF-8. */
-function finderOf(text: string, decode: Decode): (bytes: Buffer | undefined, headers?: readonly v1.Header[]) => boolean {
+function finderOf(
+  text: string,
+  decode: Decode,
+): (bytes: Buffer | undefined, headers?: readonly v1.Header[]) => boolean {
   const isPlain = /^[\x20-\x7e]*$/.test(text);
   const pattern = new RegExp(text.replaceAll(/[$()*+./?[\\\]^{|}]/g, String.raw`\$&`), isPlain ? 'i' : 'iu');
   return (bytes, headers) =>

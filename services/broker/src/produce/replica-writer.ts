@@ -15,7 +15,7 @@ import { decompressInWorker } from '@barnabas/protocol/large-batches';
 import type { Slicing } from '@barnabas/protocol/large-batches';
 import { recompressAhead } from '@barnabas/log';
 import type { AppendableLog } from '@barnabas/log';
-import { SCHEMAS_TOPIC } from '@barnabas/metadata';
+import { SHARED_TOPICS } from '@barnabas/metadata';
 import type { TopicConfig } from '@barnabas/metadata';
 import { BarnabasError, BatchBudget, BatchBuilder, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CompressionType } from '@barnabas/protocol';
@@ -209,10 +209,10 @@ function notifying(token: ProduceToken, notify: () => void): ProduceToken {
   };
 }
 
-/** The schemas topic is exempt. Otherwise a broker-wide default would prevent registering the first schema. */
+/** The nodes' own topics are exempt. Otherwise a broker-wide default would prevent registering the first schema. */
 function wantsSchemas({ config, topic }: ReplicaPartition): boolean {
   const { 'key.schema.validation': key = 'none', 'value.schema.validation': value = 'none' } = config;
-  return (key !== 'none' || value !== 'none') && topic !== SCHEMAS_TOPIC;
+  return (key !== 'none' || value !== 'none') && !SHARED_TOPICS.includes(topic);
 }
 
 function acksOf(acks: v1.Acks): Acks {

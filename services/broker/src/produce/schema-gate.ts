@@ -39,7 +39,9 @@ export class SchemaIds {
       batches,
       (span, { header, content }) => {
         if (header.isControl) return;
-        const call = span.headers.length > 0 && callSchemaOf(content.subarray(span.valueAt, span.valueAt + span.valueLength), span.headers);
+        const call =
+          span.headers.length > 0 &&
+          callSchemaOf(content.subarray(span.valueAt, span.valueAt + span.valueLength), span.headers);
         for (const { part, ids } of this.rules) {
           if (call) {
             if (part === 'value') ids.add(call.id);

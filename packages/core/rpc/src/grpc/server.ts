@@ -37,7 +37,14 @@ import type { ListenerTls } from '../tls/credentials.js';
 import { toWireStatus } from '../wire-status.js';
 import { gateConnections } from './connection-gate.js';
 import type { ConnectionGate } from './connection-gate.js';
-import { connectionOf, handleOtherPaths, interceptedCallOf, metadataEntries, peerFacts, tuneServer } from './grpc-internals.js';
+import {
+  connectionOf,
+  handleOtherPaths,
+  interceptedCallOf,
+  metadataEntries,
+  peerFacts,
+  tuneServer,
+} from './grpc-internals.js';
 import { hideLongDeadline, restoreLongDeadline } from './long-deadlines.js';
 import { MeteredCall } from './metered-call.js';
 import { MeteredConnection } from './metered-connection.js';
@@ -96,7 +103,12 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
     if (connection === undefined) return call;
     restoreLongDeadline(call);
     const route = routesByPath.get(path);
-    const metered = new MeteredCall(call, route ?? present(dynamicRoute, 'the route of a served path'), connection, limits);
+    const metered = new MeteredCall(
+      call,
+      route ?? present(dynamicRoute, 'the route of a served path'),
+      connection,
+      limits,
+    );
     if (route === undefined && dynamicServices !== undefined)
       metered.precondition = rejectionOf.bind(undefined, dynamicServices, path);
     return metered;
@@ -139,7 +151,10 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   const guarded: DispatchOptions = { ...open, interceptors: options.interceptors ?? [] };
   const routes = [
     ...routesOf([health.service], open),
-    ...routesOf([...options.services, ...reflectionServices([...names, health.service.definition.fullName], dynamicServices)], guarded),
+    ...routesOf(
+      [...options.services, ...reflectionServices([...names, health.service.definition.fullName], dynamicServices)],
+      guarded,
+    ),
   ];
   const admission = new ListenerAdmission(options.identity ?? { name: '' }, systemTimers);
   for (const route of routes) {
@@ -147,7 +162,8 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
     register(server, route, { limits, admission });
   }
   const [dynamicRoute] = routesOf(dynamicServices === undefined ? [] : [registrationOf(dynamicServices)], guarded);
-  if (dynamicRoute !== undefined) handleOtherPaths(server, isDynamicPath, dynamicHandler(dynamicRoute, { limits, admission }));
+  if (dynamicRoute !== undefined)
+    handleOtherPaths(server, isDynamicPath, dynamicHandler(dynamicRoute, { limits, admission }));
 
   const port = await bind(server, options.listen, serverCredentials(acceptsPlaintext ? undefined : tls));
   return {
@@ -285,7 +301,13 @@ const isDynamicPath = (path: string): boolean => /^\/[\w.]+\/\w+$/.test(path) &&
 
 /** All dynamic methods share one route, so that their names cannot affect how they are metered. */
 function registrationOf(services: DynamicServices): ServiceRegistration {
-  const call = { name: 'Call', requestType: RawMessage, requestStream: false, responseType: RawMessage, responseStream: false };
+  const call = {
+    name: 'Call',
+    requestType: RawMessage,
+    requestStream: false,
+    responseType: RawMessage,
+    responseStream: false,
+  };
   return {
     definition: { name: 'Dynamic', fullName: 'Dynamic', methods: { call } },
     handlers: { call: services.call.bind(services) },
@@ -309,7 +331,9 @@ function dynamicHandler(route: Route, { limits, admission }: RouteParts) {
     };
     metered.isHandling = true;
     try {
-      const response = (await route.unary(request, context, admitted).finally(() => metered.onHandled())) as RawResponse;
+      const response = (await route
+        .unary(request, context, admitted)
+        .finally(() => metered.onHandled())) as RawResponse;
       const { status, message = Buffer.alloc(0), trailers } = response;
       if (status !== 'OK') respond(wireStatusOf(response));
       else respond(null, encodeMessage(RawMessage, message, limits.maxMessageBytes), trailers && trailersOf(trailers));

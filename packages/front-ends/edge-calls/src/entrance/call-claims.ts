@@ -81,6 +81,9 @@ export class CallClaims {
     const options = { partition: 0, from, isolationLevel: 'read_uncommitted', timeoutMs: TIMEOUT_MS } as const;
     for await (const { value, offset } of keyHistory(this.router, topic, key, options))
       return { ...(JSON.parse(String(value)) as ClaimValue), offset };
-    throw new BarnabasError('OPERATION_NOT_ATTEMPTED', `Another attempt with this ${IDEMPOTENCY_KEY} is being stored. Retry the call.`);
+    throw new BarnabasError(
+      'OPERATION_NOT_ATTEMPTED',
+      `Another attempt with this ${IDEMPOTENCY_KEY} is being stored. Retry the call.`,
+    );
   }
 }

@@ -29,7 +29,11 @@ export interface ReplyTerms {
   readonly expiresAtMs?: number | undefined;
 }
 
-export function addReplyTerms(headers: v1.Header[], replyTopic: string, { correlationId, expiresAtMs }: ReplyTerms): void {
+export function addReplyTerms(
+  headers: v1.Header[],
+  replyTopic: string,
+  { correlationId, expiresAtMs }: ReplyTerms,
+): void {
   headers.push(
     textHeader(REQUEST_HEADERS.replyTo, replyTopic),
     textHeader(REQUEST_HEADERS.correlationId, correlationId),

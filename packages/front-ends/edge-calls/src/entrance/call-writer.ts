@@ -38,7 +38,8 @@ export class CallWriter {
     this.#pending.set(caller, requests);
     const last = requests.at(-1);
     if (requestId !== undefined) void this.#produce([call], requestId);
-    else if (last !== undefined && last.length < MAX_REQUEST_CALLS && mayShare(last[0] as Pending, call)) last.push(call);
+    else if (last !== undefined && last.length < MAX_REQUEST_CALLS && mayShare(last[0] as Pending, call))
+      last.push(call);
     else requests.push([call]);
     return call.written.promise;
   }
@@ -54,7 +55,10 @@ export class CallWriter {
     const timeoutMs = Math.ceil(Math.max(1, ...calls.map((call) => call.timeoutMs)));
     const payload = { $case: 'records' as const, records: { records: calls.map(({ record }) => record) } };
     const request = { acks: v1.Acks.ALL, timeoutMs, requestId, entries: [{ topic, payload }] };
-    const { channel, connector } = present(this.parts.localServer(), 'the local server').open({ ...caller, identity: undefined });
+    const { channel, connector } = present(this.parts.localServer(), 'the local server').open({
+      ...caller,
+      identity: undefined,
+    });
     try {
       const log = channel.client(v1.LogServiceDefinition);
       // A quota may delay the request for its timeout before it starts.
@@ -74,4 +78,5 @@ export class CallWriter {
 }
 
 const mayShare = (one: Pending, other: Pending): boolean =>
-  one.topic === other.topic && Math.max(one.record.value?.length ?? 0, other.record.value?.length ?? 0) <= MAX_SHARING_BYTES;
+  one.topic === other.topic &&
+  Math.max(one.record.value?.length ?? 0, other.record.value?.length ?? 0) <= MAX_SHARING_BYTES;

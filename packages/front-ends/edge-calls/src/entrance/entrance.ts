@@ -22,7 +22,15 @@ import { onTopic } from '../services/service-handlers.js';
 import type { MethodPlan } from '../services/service-plan.js';
 import { CallClaims } from './call-claims.js';
 import type { Claim } from './call-claims.js';
-import { addMetadata, addReplyTerms, hasExpired, IDEMPOTENCY_KEY, responseOf, responseOfError, textHeader } from './call-records.js';
+import {
+  addMetadata,
+  addReplyTerms,
+  hasExpired,
+  IDEMPOTENCY_KEY,
+  responseOf,
+  responseOfError,
+  textHeader,
+} from './call-records.js';
 import type { ReplyTerms } from './call-records.js';
 import { CallWriter } from './call-writer.js';
 import type { ServedService, ServiceCatalog } from './service-catalog.js';
@@ -130,7 +138,10 @@ export class Entrance implements DynamicServices {
     const { timers } = this.parts.environment;
     const drained = (this.#drained ??= deferred());
     const closeWaiting = (): void => this.#waiting.close(stopping());
-    const limits = [timers.after(Math.min(MAX_DRAIN_MS, graceMs / 4), closeWaiting), timers.after(graceMs / 2, drained.resolve)];
+    const limits = [
+      timers.after(Math.min(MAX_DRAIN_MS, graceMs / 4), closeWaiting),
+      timers.after(graceMs / 2, drained.resolve),
+    ];
     if (this.#running > 0) await drained.promise;
     for (const limit of limits) limit.cancel();
     closeWaiting();
@@ -154,7 +165,10 @@ export class Entrance implements DynamicServices {
     try {
       key = method.reader.read(message);
     } catch (error) {
-      throw new BarnabasError('INVALID_REQUEST', `The request is not a valid ${method.requestType}: ${messageOf(error)}`);
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        `The request is not a valid ${method.requestType}: ${messageOf(error)}`,
+      );
     }
     const headers = [
       textHeader(REQUEST_HEADERS.method, path),
@@ -163,7 +177,10 @@ export class Entrance implements DynamicServices {
     ];
     const [given, another] = metadata.filter(([header]) => header === IDEMPOTENCY_KEY).map(([, value]) => value);
     if (another !== undefined || (given !== undefined && (given.length === 0 || given.length > MAX_KEY_BYTES)))
-      throw new BarnabasError('INVALID_REQUEST', `A call can have one ${IDEMPOTENCY_KEY} of 1 to ${MAX_KEY_BYTES} characters.`);
+      throw new BarnabasError(
+        'INVALID_REQUEST',
+        `A call can have one ${IDEMPOTENCY_KEY} of 1 to ${MAX_KEY_BYTES} characters.`,
+      );
     const identity = given && {
       callId: hashOf(JSON.stringify([caller.principal, path, given.toString()])),
       digest: hashOf(message),
@@ -176,7 +193,12 @@ export class Entrance implements DynamicServices {
   #write({ context, topic, record, identity }: Call, reply?: ReplyTerms, claim?: Claim): Promise<void> {
     const headers = [...record.headers];
     if (reply !== undefined) addReplyTerms(headers, replyTopicOf(topic), reply);
-    const write = { caller: context.caller, topic, record: { key: record.key, value: record.value, headers }, timeoutMs: timeToTry(context) };
+    const write = {
+      caller: context.caller,
+      topic,
+      record: { key: record.key, value: record.value, headers },
+      timeoutMs: timeToTry(context),
+    };
     return this.#writer.write(write, claim && `${identity?.callId}.${claim.offset}`);
   }
 
@@ -196,8 +218,12 @@ export class Entrance implements DynamicServices {
     const topic = replyTopicOf(call.topic);
     const { image, environment } = this.parts;
     if (image().topics.named(topic) === undefined)
-      throw new BarnabasError('RESOURCE_NOT_FOUND', `Topic ${topic} has been deleted. Register service ${service} again.`);
-    const expiresAtMs = outlivesCaller || timeoutMs === undefined ? undefined : Math.ceil(environment.clock.now() + timeoutMs);
+      throw new BarnabasError(
+        'RESOURCE_NOT_FOUND',
+        `Topic ${topic} has been deleted. Register service ${service} again.`,
+      );
+    const expiresAtMs =
+      outlivesCaller || timeoutMs === undefined ? undefined : Math.ceil(environment.clock.now() + timeoutMs);
     signal.throwIfAborted();
     const release = this.#waiting.admit(service, call.record.value?.length ?? 0);
     let expected: ExpectedReply | undefined;
@@ -208,7 +234,9 @@ export class Entrance implements DynamicServices {
         expected = this.#waiting.expect(topic);
         if (expected.ready !== undefined) await expected.ready;
         const terms = { correlationId: expected.correlationId, expiresAtMs };
-        const claim = await (call.identity === undefined ? this.#write(call, terms) : this.#writeOnce(call, terms, outdated));
+        const claim = await (call.identity === undefined
+          ? this.#write(call, terms)
+          : this.#writeOnce(call, terms, outdated));
         if (!claim || claim.reply?.correlationId === terms.correlationId) return await expected.reply;
         expected.cancel(undefined);
         signal.throwIfAborted();
@@ -228,7 +256,8 @@ export class Entrance implements DynamicServices {
   }
 }
 
-const stopping = (): BarnabasError => new BarnabasError('BROKER_NOT_AVAILABLE', 'The gateway is shutting down. The call may have been stored. Retry it.');
+const stopping = (): BarnabasError =>
+  new BarnabasError('BROKER_NOT_AVAILABLE', 'The gateway is shutting down. The call may have been stored. Retry it.');
 
 function unimplemented(path: string, service: ServedService | undefined): RawResponse {
   const [name, method] = namesOf(path);
@@ -242,5 +271,8 @@ function unimplemented(path: string, service: ServedService | undefined): RawRes
 }
 
 function unreadable(service: string, error: unknown): RawResponse {
-  return { status: 'UNAVAILABLE', details: `Cannot read the definition of service ${service}: ${toBarnabasError(error).message}` };
+  return {
+    status: 'UNAVAILABLE',
+    details: `Cannot read the definition of service ${service}: ${toBarnabasError(error).message}`,
+  };
 }

@@ -60,7 +60,8 @@ export class ServiceCatalog {
 
   /** Callers that arrive during a refresh share the next one, because it may have begun before their change. */
   refresh(): Promise<void> {
-    if (this.#refreshing === undefined) return (this.#refreshing = this.#refresh().finally(() => (this.#refreshing = undefined)));
+    if (this.#refreshing === undefined)
+      return (this.#refreshing = this.#refresh().finally(() => (this.#refreshing = undefined)));
     const next = (): Promise<void> => {
       this.#nextRefresh = undefined;
       return this.refresh();
@@ -84,7 +85,8 @@ export class ServiceCatalog {
     return (entry.descriptors ??= {
       name: schema.name,
       files: schema.descriptors(`${schema.name.replaceAll('.', '/')}.proto`),
-      isVisibleTo: (caller: Caller) => this.parts.callers?.permits?.(caller, onTopic('DESCRIBE', settings.topic)) ?? true,
+      isVisibleTo: (caller: Caller) =>
+        this.parts.callers?.permits?.(caller, onTopic('DESCRIBE', settings.topic)) ?? true,
     });
   }
 

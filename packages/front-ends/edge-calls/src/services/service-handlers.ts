@@ -39,7 +39,9 @@ export function serviceHandlers(parts: CallParts, plans: ServicePlans): ServiceH
       const visible = values
         .filter(([, { service }]) => callers?.permits?.(caller, onTopic('DESCRIBE', service?.topic ?? '')) ?? true)
         .toSorted(([one], [other]) => (one < other ? -1 : 1));
-      return { services: await Promise.all(visible.map(async ([, value]) => describe(value, await planOf(value, plans)))) };
+      return {
+        services: await Promise.all(visible.map(async ([, value]) => describe(value, await planOf(value, plans)))),
+      };
     },
 
     unregisterService: ({ name }, { caller }) =>
@@ -72,7 +74,7 @@ async function planOf(value: internal.RegisteredServiceValue, plans: ServicePlan
 
 function describe({ service, owner }: internal.RegisteredServiceValue, plan?: ServicePlan): v1.DescribedService {
   const methods = [...(plan?.methods.values() ?? [])];
-  return v1.DescribedService.create({ service, owner: owner?.principal, methods });
+  return v1.DescribedService.create({ service, owner: owner?.principal ?? '', methods });
 }
 
 async function register(
@@ -89,7 +91,11 @@ async function register(
   const { name, topic, target } = plan.settings;
   const current = await store.ensure(({ services }) => ({ records: [], answer: services.get(name) }));
   const needs = [onTopic('WRITE', topic), onTopic('WRITE', deadLetterTopicOf(topic))];
-  callers?.require?.(caller, current === undefined ? needs : [...rightsToChange(current, caller), ...needs], 'RegisterService');
+  callers?.require?.(
+    caller,
+    current === undefined ? needs : [...rightsToChange(current, caller), ...needs],
+    'RegisterService',
+  );
   const earlier = current && (await planOf(current, plans));
   if (earlier !== undefined) checkChange(plan, earlier);
   if (target !== undefined) await checkTarget(target, parts);
@@ -149,13 +155,18 @@ function decide({ request, settings, schemaId, caller }: Registration, definitio
     throw cannotRegister(name, `its calls are stored in topic ${stored.service?.topic}. Unregister it first.`);
   const { signingSecret } = request;
   const delivery =
-    target && subscriptionValue({ subscription: { name: topic, topic, target }, service: name, signingSecret, current, owner }, parts);
+    target &&
+    subscriptionValue(
+      { subscription: { name: topic, topic, target }, service: name, signingSecret, current, owner },
+      parts,
+    );
   const service = { ...settings, target: delivery?.subscription?.target };
   const value = internal.RegisteredServiceValue.create({ service, owner, schemaId });
   const comparable = (one: internal.RegisteredServiceValue) =>
-    internal.RegisteredServiceValue.create({ ...one, owner: { principal: one.owner?.principal } });
+    internal.RegisteredServiceValue.create({ ...one, owner: { principal: one.owner?.principal ?? '' } });
   const records: DefinitionRecord[] = [];
-  if (stored === undefined || !isDeepStrictEqual(comparable(stored), comparable(value))) records.push(serviceRecord(name, value));
+  if (stored === undefined || !isDeepStrictEqual(comparable(stored), comparable(value)))
+    records.push(serviceRecord(name, value));
   if (delivery !== current) records.push(subscriptionRecord(topic, delivery));
   const generated = current === undefined && signingSecret === undefined ? delivery?.signingSecret : undefined;
   return { records, answer: { value, changed: records.length > 0, signingSecret: generated } };

@@ -75,7 +75,10 @@ export function checkChange(plan: ServicePlan, earlier: ServicePlan): void {
   for (const { name, keyField, reader, streaming } of earlier.methods.values()) {
     const method = plan.methods.get(name);
     if (streaming || method === undefined || method.reader.keyIdentity === reader.keyIdentity) continue;
-    const change = keyField === method.keyField ? `the number or type of ${keyField}` : `from ${keyField || 'none'} to ${method.keyField || 'none'}`;
+    const change =
+      keyField === method.keyField
+        ? `the number or type of ${keyField}`
+        : `from ${keyField || 'none'} to ${method.keyField || 'none'}`;
     problems.push(`the key of method ${name} changed (${change}), which would reorder waiting calls`);
   }
   if (problems.length === 0) return;

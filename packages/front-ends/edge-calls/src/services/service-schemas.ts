@@ -18,7 +18,11 @@ type Registry = ServiceClient<v1.SchemaServiceDefinition>;
 const TIMEOUT_MS = 10_000;
 
 function schemaOf({ text, imports }: SourceFile, topic: string, versions: ReadonlyMap<string, number>): v1.Schema {
-  const references = imports.map((name) => ({ name, subject: importSubject(topic, name), version: versions.get(name) }));
+  const references = imports.map((name) => ({
+    name,
+    subject: importSubject(topic, name),
+    version: versions.get(name) ?? 0,
+  }));
   return v1.Schema.create({ type: v1.SchemaType.PROTOBUF, text, references });
 }
 
@@ -29,7 +33,11 @@ const subjectsOf = (file: SourceFile, files: readonly SourceFile[], topic: strin
  * Returns the id of the last file if all are stored. Of those that are not, it checks the ones whose imports are stored
  * against their subjects. It writes nothing.
  */
-export async function findFiles(registry: Registry, topic: string, files: readonly SourceFile[]): Promise<number | undefined> {
+export async function findFiles(
+  registry: Registry,
+  topic: string,
+  files: readonly SourceFile[],
+): Promise<number | undefined> {
   const versions = new Map<string, number>();
   let id: number | undefined;
   for (const file of files) {
@@ -93,7 +101,9 @@ export class ServicePlans {
       for (const { name, subject, version } of references) {
         if (texts.has(name)) continue;
         const request = v1.GetSchemaVersionRequest.create({ subject, version, includeDeleted: true });
-        const { schema: imported } = await this.#call((registry, options) => registry.getSchemaVersion(request, options));
+        const { schema: imported } = await this.#call((registry, options) =>
+          registry.getSchemaVersion(request, options),
+        );
         texts.set(name, imported?.text ?? '');
         await visit(imported?.references);
       }

@@ -28,7 +28,8 @@ export function checkTopic({ name, topic }: v1.RegisteredService, { services, su
   for (const [other, { subscription, service }] of subscriptions) {
     // Later subscriptions may also receive the calls of a service.
     const isReader = subscription?.topic === topic && !services.has(name);
-    if (service !== name && (other === topic || isReader)) throw isTaken(`topic ${topic} belongs to a push subscription`);
+    if (service !== name && (other === topic || isReader))
+      throw isTaken(`topic ${topic} belongs to a push subscription`);
   }
 }
 

@@ -83,7 +83,9 @@ async function sample(
   }
   if (values.length === 0) {
     const schema = wantsKey ? undefined : await latestSchema(topic, client).catch(() => undefined);
-    const fields = schema && ((await callFields(schemas, schema, topic)) ?? (await new SchemaSerde(client).reader(schema.id)).fields?.());
+    const fields =
+      schema &&
+      ((await callFields(schemas, schema, topic)) ?? (await new SchemaSerde(client).reader(schema.id)).fields?.());
     if (fields !== undefined && fields.size > 0)
       return { format: 'schema', columns: new Members().declare(fields).columns };
     throw new BarnabasError(

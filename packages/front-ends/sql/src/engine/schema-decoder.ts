@@ -7,7 +7,8 @@ import type { SchemaDecoder } from '../planning/formats.js';
 /** The column with the method of a registered service's call. A request often has a field named `method`. */
 const METHOD_COLUMN = 'rpc_method';
 
-const methodOf = (bytes: Buffer): string | undefined => readCallFrame(headerOf(bytes)?.payload ?? bytes)?.method.split('/')[1];
+const methodOf = (bytes: Buffer): string | undefined =>
+  readCallFrame(headerOf(bytes)?.payload ?? bytes)?.method.split('/')[1];
 
 export function schemaDecoder(client: BarnabasClient): SchemaDecoder {
   const serde = new SchemaSerde(client);

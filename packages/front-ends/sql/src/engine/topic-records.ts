@@ -45,7 +45,11 @@ async function* read(
 }
 
 /** A table's current rows: the latest record of each key, unless it is a tombstone. */
-async function newest(records: AsyncIterable<v1.ConsumedRecord>, memory: Memory, hasSchemas: boolean): Promise<Iterable<v1.ConsumedRecord>> {
+async function newest(
+  records: AsyncIterable<v1.ConsumedRecord>,
+  memory: Memory,
+  hasSchemas: boolean,
+): Promise<Iterable<v1.ConsumedRecord>> {
   const rows = new Map<string, v1.ConsumedRecord>();
   const sizeOf = ({ key, value }: v1.ConsumedRecord): number =>
     RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0);

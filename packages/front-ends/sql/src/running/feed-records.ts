@@ -25,7 +25,8 @@ export async function take(
   schemas: SchemaDecoder,
 ): Promise<readonly Change[]> {
   const input = inputOf(record);
-  const value = input.value !== null && query.hasSchemas(input.topic) ? framedValue(input.value, record.headers) : undefined;
+  const value =
+    input.value !== null && query.hasSchemas(input.topic) ? framedValue(input.value, record.headers) : undefined;
   const waiting = value && schemas.ready(value);
   if (waiting !== undefined) await waiting;
   const changes = query.take(value === undefined ? input : { ...input, value });

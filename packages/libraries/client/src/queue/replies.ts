@@ -100,7 +100,9 @@ export class Replies {
     private readonly options: RepliesOptions = {},
   ) {
     const { random } = router.environment;
-    this.#prefix = options.earlier?.correlationId ?? `${Array.from({ length: 3 }, () => random.below(2 ** 32).toString(36)).join('-')}.`;
+    this.#prefix =
+      options.earlier?.correlationId ??
+      `${Array.from({ length: 3 }, () => random.below(2 ** 32).toString(36)).join('-')}.`;
   }
 
   /** Registers a request. It fails with REQUEST_TIMED_OUT after `timeoutMs`; without that, the caller must cancel it. */
@@ -224,7 +226,8 @@ export class Replies {
       reading.subscriptions.clear();
     }
     reading.topicId = topicId;
-    for (const { partition, offset } of starts) this.#read(reading, partition, Math.max(offset, known?.get(partition) ?? 0));
+    for (const { partition, offset } of starts)
+      this.#read(reading, partition, Math.max(offset, known?.get(partition) ?? 0));
     for (const waiting of this.#waiting.values()) {
       waiting.ready?.resolve();
       waiting.ready = undefined;

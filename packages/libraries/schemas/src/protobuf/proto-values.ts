@@ -48,7 +48,12 @@ export function protoCodec(source: SchemaSource, message?: string, reader?: Sche
   };
   return {
     encode: (value) =>
-      Buffer.concat([writeIndexes(indexes), defaultType().encode(toMessage(defaultType(), value, '')).finish()]),
+      Buffer.concat([
+        writeIndexes(indexes),
+        defaultType()
+          .encode(toMessage(defaultType(), value, ''))
+          .finish(),
+      ]),
     decode: (bytes) => {
       const read = readType(bytes);
       const encoded = readCallFrame(bytes)?.request ?? bytes.subarray(readIndexes(bytes).end);
@@ -75,7 +80,10 @@ function fieldsOf(types: readonly Type[]): ReadonlyMap<string, FieldType> {
   for (const field of types.flatMap(({ fieldsArray }) => fieldsArray)) {
     const type = field.repeated ? { items: fieldTypeOf(field) } : fieldTypeOf(field);
     const earlier = fields.get(field.name) ?? type;
-    fields.set(field.name, JSON.stringify(earlier) === JSON.stringify(type) ? type : formatAlternatives([earlier, type]));
+    fields.set(
+      field.name,
+      JSON.stringify(earlier) === JSON.stringify(type) ? type : formatAlternatives([earlier, type]),
+    );
   }
   return fields;
 }

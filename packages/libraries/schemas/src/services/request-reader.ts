@@ -59,7 +59,13 @@ function valueRule(field: Field, type = field.type, resolved = field.resolvedTyp
 function mapRule(field: Field): FieldRule {
   const value = valueRule(field);
   const key = valueRule(field, (field as unknown as { readonly keyType: string }).keyType, null);
-  const message = { fields: new Map([[1, key], [2, value]]), required: [] };
+  const message = {
+    fields: new Map([
+      [1, key],
+      [2, value],
+    ]),
+    required: [],
+  };
   return { ...value, wireType: LENGTH_DELIMITED, isText: false, message };
 }
 
@@ -153,7 +159,14 @@ export class RequestReader {
     if (missing !== undefined) throw new Error(`required field ${missing.fullName.slice(1)} is missing`);
   }
 
-  #value(field: FieldRule | undefined, number: number, wireType: number, end: number, depth: number, isKey: boolean): void {
+  #value(
+    field: FieldRule | undefined,
+    number: number,
+    wireType: number,
+    end: number,
+    depth: number,
+    isKey: boolean,
+  ): void {
     let start = this.#position;
     if (wireType === START_GROUP) return this.#message(field?.message ?? UNKNOWN_GROUP, end, depth + 1, isKey, number);
     if (wireType === VARINT) this.#varint(end);

@@ -83,7 +83,15 @@ export class ServiceSchema {
   /** A file whose one message has a field of each type, so that they are compared wherever they are defined. */
   #usersOf(types: readonly string[]): ProtoSide {
     const fields = types.map((name, number) => ({ name, number, label: undefined, type: `.${name}`, options: {} }));
-    const message = { name: '(service)', fields, messages: [], enums: [], reserved: [], extensionRanges: [], options: {} };
+    const message = {
+      name: '(service)',
+      fields,
+      messages: [],
+      enums: [],
+      reserved: [],
+      extensionRanges: [],
+      options: {},
+    };
     return { ...this.#parsed, file: { ...this.#parsed.file, package: '', messages: [message] } };
   }
 

@@ -227,7 +227,8 @@ export class AccessControl {
         return [name, serverStream];
       }
       const unary = async (request: unknown, context: CallContext) => {
-        if (name !== 'getSchemaVersion' || !this.#readsDeadCalls(context.caller, request)) checks.message(request, context);
+        if (name !== 'getSchemaVersion' || !this.#readsDeadCalls(context.caller, request))
+          checks.message(request, context);
         if (isShareService) await checks.state(request, context);
         if (name === 'createDelegationToken') {
           try {
@@ -248,7 +249,10 @@ export class AccessControl {
   /** The dead letters of a registered service are decoded with the files that the service imports. */
   #readsDeadCalls(caller: Caller, request: unknown): boolean {
     const topic = importingTopic((request as v1.GetSchemaVersionRequest).subject);
-    return topic !== undefined && this.#allows(caller, { operation: 'DESCRIBE', resourceType: 'TOPIC', resourceName: `${topic}.dead` });
+    return (
+      topic !== undefined &&
+      this.#allows(caller, { operation: 'DESCRIBE', resourceType: 'TOPIC', resourceName: `${topic}.dead` })
+    );
   }
 
   #streamGuard(checks: Checks, stream: MessageStream<unknown, unknown>, context: CallContext): StreamGuard {
