@@ -30,7 +30,7 @@ export class ServiceCatalog {
   #nextRefresh: Promise<void> | undefined;
 
   constructor(
-    private readonly parts: Pick<CallParts, 'store' | 'callers'>,
+    private readonly parts: Pick<CallParts, 'store' | 'callers' | 'environment'>,
     private readonly plans: ServicePlans,
     private readonly catchUpWithMetadata: () => Promise<void>,
   ) {
@@ -77,7 +77,15 @@ export class ServiceCatalog {
     }
     const entries = [...this.#entries].toSorted(([one], [other]) => (one < other ? -1 : 1));
     const described = await Promise.allSettled(entries.map(([, entry]) => this.#describe(entry)));
-    return described.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+    return described.flatMap((result, index) => {
+      if (result.status === 'fulfilled') return [result.value];
+      this.parts.environment.logger.warn('Reflection omits a registered service whose schema cannot be read', {
+        service: entries[index]?.[0],
+        error: result.reason,
+        action: 'check the schema registry, or register the service again',
+      });
+      return [];
+    });
   }
 
   async #describe(entry: Entry): Promise<ServiceDescriptors> {

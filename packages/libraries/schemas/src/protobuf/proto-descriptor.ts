@@ -188,7 +188,9 @@ export function writeDescriptor({ file, types }: { readonly file: ProtoFile; rea
 }
 
 function messageDescriptor(message: ProtoMessage, types: Types, isProto3: boolean): MessageDescriptor {
-  const { name, fields, messages, enums, reserved, extensionRanges, options } = message;
+  const { name, messages, enums, reserved, extensionRanges, options } = message;
+  // protobufjs adds an extension to the message that it extends, under its full name.
+  const fields = message.fields.filter((field) => !field.name.startsWith('.'));
   const oneofs = [...new Set(fields.flatMap(({ oneof }) => (oneof === undefined ? [] : [oneof])))];
   // In proto3, `optional` creates a synthetic oneof for the field, after all other oneofs.
   const optionalFields = isProto3
@@ -243,6 +245,7 @@ function fieldDescriptor(field: ProtoField, types: Types, oneofs: readonly strin
     number,
     label: `LABEL_${(label ?? 'optional').toUpperCase()}`,
     ...typeFields(type, types),
+    ...(field.isGroup === true ? { type: 'TYPE_GROUP' } : {}),
     ...(oneof === undefined ? {} : { oneofIndex: oneofs.indexOf(oneof) }),
     ...(oneofs.includes(`_${name}`) ? { oneofIndex: oneofs.indexOf(`_${name}`), proto3Optional: true } : {}),
     ...(value === undefined ? {} : { defaultValue: String(value) }),
@@ -263,9 +266,15 @@ function enumDescriptor({ name, values, options }: ProtoEnum): EnumDescriptor {
   return { name, value: values.map(([value, number]) => ({ name: value, number })), options: camelOptions(options) };
 }
 
+/** The model has only the last value of these. */
+const REPEATED_OPTIONS = ['targets', 'edition_defaults'];
+
 function camelOptions(options: Options): Options {
-  const own = Object.entries(options).filter(([key]) => /^[a-z_]+$/.test(key));
+  const own = Object.entries(options).filter(([key]) => /^[a-z_]+$/.test(key) && !REPEATED_OPTIONS.includes(key));
   return Object.fromEntries(
-    own.map(([key, value]) => [key.replace(/_([a-z])/g, (_, character: string) => character.toUpperCase()), value]),
+    own.map(([key, value]) => [
+      key.replace(/_([a-z])/g, (_, character: string) => character.toUpperCase()),
+      key === 'features' ? camelOptions(value as Options) : value,
+    ]),
   );
 }

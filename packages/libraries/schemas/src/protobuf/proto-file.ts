@@ -18,6 +18,8 @@ export interface ProtoField {
   /** The key type of a map. */
   readonly keyType?: string | undefined;
   readonly oneof?: string | undefined;
+  /** A proto2 group. Not printed. */
+  readonly isGroup?: boolean;
   readonly options: Options;
 }
 
@@ -172,6 +174,9 @@ function fieldOf(field: Field, isProto2: boolean): ProtoField {
     type: field.type,
     ...(field.map ? { keyType: (field as unknown as MapField).keyType } : {}),
     ...(isInOneof ? { oneof: field.partOf?.name } : {}),
+    ...((field.parent?.get(field.type) as { readonly group?: boolean } | null)?.group === true
+      ? { isGroup: true }
+      : {}),
     options,
   };
 }

@@ -1,5 +1,6 @@
 import { present } from '@barnabas/common';
 import fc from 'fast-check';
+import { FileDescriptorProto } from 'protobufjs/ext/descriptor';
 import { framedValue } from '../format/call-frames.js';
 import { callSchemaHeader, findKeyField, orderProtoFiles, RequestReader, ServiceSchema } from './index.js';
 
@@ -115,6 +116,25 @@ describe('.proto files', () => {
     expect(schemaOf(text).descriptors('a.proto')).toHaveLength(1);
     expect(() => schemaOf(text.replace('double', 'google.type.Money'))).toThrow('missing: google/type/money.proto');
   });
+});
+
+it('describes groups and features, and imports that define options', () => {
+  const texts = {
+    'a.proto': `edition = "2023"; import "b.proto";
+      message A { int32 n = 1 [features.field_presence = IMPLICIT]; } service S { rpc C(A) returns (B); }`,
+    'b.proto': `import "google/protobuf/descriptor.proto"; extend google.protobuf.FieldOptions { optional bool x = 5000; }
+      message B { optional group G = 1 { optional int32 n = 2; } extensions 9; } extend B { optional int32 e = 9; }`,
+  };
+  const files = orderProtoFiles(Object.entries(texts).map(([path, text]) => ({ path, text })));
+  const references = files.slice(0, -1).map(({ path, text }) => ({ name: path, text }));
+  const descriptors = new ServiceSchema({ text: texts['a.proto'], references }, '', true).descriptors('a.proto');
+  expect(
+    descriptors.map((bytes) => FileDescriptorProto.toObject(FileDescriptorProto.decode(bytes), { enums: String })),
+  ).toMatchObject([
+    { name: 'google/protobuf/descriptor.proto' },
+    { messageType: [{ field: [{ name: 'g', type: 'TYPE_GROUP' }] }] },
+    { name: 'a.proto', messageType: [{ field: [{ options: { features: { fieldPresence: 'IMPLICIT' } } }] }] },
+  ]);
 });
 
 it('does not take a record for a call because it has the headers of one', () => {
