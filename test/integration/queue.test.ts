@@ -1,5 +1,6 @@
 /** Queues from an application's view, through the gateway of one node. */
 import { BarnabasClient, RejectRecord, silentLogger } from '@barnabas/client';
+import type { QueueHandler, QueueRecord } from '@barnabas/client';
 import { deferred } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
@@ -119,4 +120,26 @@ test('queue failures are logged, and closing lets handlers reply and loop bodies
   } finally {
     await service.close(1_000);
   }
+}, 120_000);
+
+test('a handler that has succeeded runs once even if its result cannot be a reply', async () => {
+  const queue = client.queue('charges', { retryBackoffMs: 1 });
+  let runs = 0;
+  queue.process(() => ({ runs: ++runs }) as unknown as string);
+  await expect(queue.request({ value: 'card' }, { timeoutMs: 100_000 })).rejects.toMatchObject({
+    failureCode: 'REPLY_NOT_SENT',
+  });
+  await until(async () => {
+    const [group] = await client.admin().shareGroups().describe(['charges']);
+    return group?.partitions.every(({ depth }) => depth === 0) === true;
+  });
+  expect(runs).toBe(1);
+}, 120_000);
+
+test('a handler that returns the result of a send has forwarded the request, whose next worker replies', async () => {
+  client.queue('back').process(() => 'from the back');
+  const forward = ({ value, headers }: QueueRecord) => client.queue('back').send({ value, headers });
+  client.queue('front').process(forward as unknown as QueueHandler);
+  const reply = await client.queue('front').request({ value: 'hello' }, { timeoutMs: 100_000 });
+  expect(String(reply.value)).toBe('from the back');
 }, 120_000);

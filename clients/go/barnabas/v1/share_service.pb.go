@@ -983,9 +983,12 @@ type ShareStarted struct {
 	// How long the consumer may hold a record without renewing its lock, in milliseconds.
 	RecordLockDurationMs int32 `protobuf:"varint,2,opt,name=record_lock_duration_ms,json=recordLockDurationMs,proto3" json:"record_lock_duration_ms,omitempty"`
 	// Whether a message may carry several acknowledgements (ShareAcknowledge.more).
-	AcceptsMore   *bool `protobuf:"varint,3,opt,name=accepts_more,json=acceptsMore,proto3,oneof" json:"accepts_more,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AcceptsMore *bool `protobuf:"varint,3,opt,name=accepts_more,json=acceptsMore,proto3,oneof" json:"accepts_more,omitempty"`
+	// Whether the nodes on this stream know `retry_delay_ms`, `filter` and `max_records_per_second`. Older nodes ignore
+	// those fields.
+	AcceptsControls *bool `protobuf:"varint,4,opt,name=accepts_controls,json=acceptsControls,proto3,oneof" json:"accepts_controls,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ShareStarted) Reset() {
@@ -1035,6 +1038,13 @@ func (x *ShareStarted) GetRecordLockDurationMs() int32 {
 func (x *ShareStarted) GetAcceptsMore() bool {
 	if x != nil && x.AcceptsMore != nil {
 		return *x.AcceptsMore
+	}
+	return false
+}
+
+func (x *ShareStarted) GetAcceptsControls() bool {
+	if x != nil && x.AcceptsControls != nil {
+		return *x.AcceptsControls
 	}
 	return false
 }
@@ -2776,12 +2786,14 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\bresponseB\x13\n" +
 	"\x11_throttle_time_msB\f\n" +
 	"\n" +
-	"_heartbeat\"\x9b\x01\n" +
+	"_heartbeat\"\xe0\x01\n" +
 	"\fShareStarted\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x125\n" +
 	"\x17record_lock_duration_ms\x18\x02 \x01(\x05R\x14recordLockDurationMs\x12&\n" +
-	"\faccepts_more\x18\x03 \x01(\bH\x00R\vacceptsMore\x88\x01\x01B\x0f\n" +
-	"\r_accepts_more\"D\n" +
+	"\faccepts_more\x18\x03 \x01(\bH\x00R\vacceptsMore\x88\x01\x01\x12.\n" +
+	"\x10accepts_controls\x18\x04 \x01(\bH\x01R\x0facceptsControls\x88\x01\x01B\x0f\n" +
+	"\r_accepts_moreB\x13\n" +
+	"\x11_accepts_controls\"D\n" +
 	"\rSharedRecords\x123\n" +
 	"\arecords\x18\x01 \x03(\v2\x19.barnabas.v1.SharedRecordR\arecords\"j\n" +
 	"\fSharedRecord\x123\n" +

@@ -32,6 +32,14 @@ export const REQUEST_FAILURES = {
   expired: 'EXPIRED',
 } as const;
 
+/** The codes with which the libraries report a failed request. */
+export const LIBRARY_FAILURES = {
+  /** The handler succeeded, but its result could not be sent. */
+  replyNotSent: 'REPLY_NOT_SENT',
+  /** The caller required a worker, and the request was not sent. */
+  noWorker: 'NO_WORKER',
+} as const;
+
 /** Precedes the name of each entry of a call's gRPC metadata, and of a reply's trailers. Binary values stay binary. */
 export const METADATA_HEADER_PREFIX = 'barnabas.metadata.';
 

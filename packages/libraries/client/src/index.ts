@@ -58,7 +58,7 @@ export { Queue } from './queue/queue.js';
 export type { ProcessOptions, QueueRequestOptions, ReceiveOptions } from './queue/queue.js';
 export type { QueueOptions } from './options/queue-options.js';
 export { QueueConsumer } from './queue/queue-consumer.js';
-export type { AcknowledgeType } from './queue/queue-consumer.js';
+export type { AcknowledgeOptions, AcknowledgeType } from './queue/queue-consumer.js';
 export { QUEUE_HEADERS } from './queue/queue-records.js';
 export type { QueueMessage, QueueRecord } from './queue/queue-records.js';
 export { ShareGroupAdmin } from './admin/share-group-admin.js';
@@ -72,7 +72,9 @@ export type {
   ShareGroupPartitionDescription,
   ShareGroupStart,
 } from './admin/share-group-admin.js';
-export { QueueWorker, RejectRecord } from './queue/queue-worker.js';
+export { QueueWorker } from './queue/queue-worker.js';
+export { RejectRecord, RequestFailedError, RetryRecord } from './queue/queue-errors.js';
+export type { RejectOptions, RetryOptions } from './queue/queue-errors.js';
 export type { QueueHandler } from './queue/queue-worker.js';
 export type { SqlColumn, SqlOptions } from './client/sql.js';
 export { SharedState } from './table/shared-state.js';

@@ -154,7 +154,10 @@ export class ShareSession implements ShareConsumer {
     const { groupId, runner } = this.#running;
     const recordLockDurationMs = runner.shard.group(groupId)?.settings.recordLockDurationMs ?? 0;
     this.stream.write({
-      response: { $case: 'started', started: { memberId: this.#memberId, recordLockDurationMs, acceptsMore: true } },
+      response: {
+        $case: 'started',
+        started: { memberId: this.#memberId, recordLockDurationMs, acceptsMore: true, acceptsControls: true },
+      },
     });
   }
 

@@ -15,6 +15,7 @@ import { extendedBatchSize } from '../options/producer-options.js';
 import type { ResolvedProducerOptions } from '../options/producer-options.js';
 import type { AppendResult, WireCondition } from '../dispatch/outbound.js';
 import type { ProduceDispatcher } from '../dispatch/produce-dispatcher.js';
+import { dropWithdrawnRetries } from '../dispatch/partition-sender.js';
 import type { ProducerRecord } from '../records/records.js';
 import type { BufferMemory } from './buffer-memory.js';
 import { encodeRecord } from './encode.js';
@@ -35,8 +36,8 @@ export interface AccumulatorParts {
   readonly memory: BufferMemory;
   /** Called after a batch and its records' promises are settled. */
   readonly onSettled: (batch: ProducerBatch, outcome: AppendResult | BarnabasError) => void;
-  /** Called when a record fails before entering a batch. */
-  readonly onRefused: (source: ProducerRecord, error: BarnabasError) => void;
+  /** Called when a record fails outside a batch. One that is withdrawn from a batch may have no `source`. */
+  readonly onRefused: (source: ProducerRecord | undefined, error: BarnabasError) => void;
 }
 
 /**
@@ -127,6 +128,21 @@ export class Accumulator {
       this.#waiting.waitForMemory({ source, record, resolve, condition });
     }
     if (this.#awaitsDrain && (record.value?.length ?? 0) < SMALL_VALUE_BYTES) this.#addToBurst();
+  }
+
+  /** Fails a record at once. It is not sent, unless an attempt to send its batch has already been made. */
+  withdraw(resolve: Resolve, error: BarnabasError): void {
+    for (const batch of this.#incomplete) {
+      if (!batch.withdraw(resolve, error)) continue;
+      const { topic, partition: index } = batch.destination;
+      const partition = [...(this.#topics.get(topic)?.partitions ?? [])].find((one) => one.partition === index);
+      if (partition === undefined || batch.withdrawal === undefined) return;
+      if (batch.isSealed) dropWithdrawnRetries(partition.lane);
+      else ProducerPartition.failUnsent(partition, batch, error);
+      this.#parts.dispatcher.ready(partition.lane, Number.POSITIVE_INFINITY);
+      return;
+    }
+    this.#waiting.withdraw(resolve, error);
   }
 
   transactionBegins(): void {
@@ -334,6 +350,7 @@ export class Accumulator {
       createdMs,
       deadlineMs: createdMs + options.deliveryTimeoutMs,
       onSettled: (batch, outcome) => this.#settled(batch, outcome),
+      onLeftOut: this.#parts.onRefused,
     };
   }
 

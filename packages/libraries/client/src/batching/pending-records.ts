@@ -109,6 +109,18 @@ export class PendingRecords {
     this.#armMemoryTimer();
   }
 
+  /** Fails the record with this resolve function, if it is waiting here. */
+  withdraw(resolve: Resolve, error: BarnabasError): void {
+    for (const entries of [this.#forMemory, ...this.#byTopic.values()]) {
+      const index = entries.findIndex((entry) => entry.resolve === resolve);
+      const [entry] = index === -1 ? [] : entries.splice(index, 1);
+      if (entry === undefined) continue;
+      if (entries !== this.#forMemory) this.#topicBytes -= sizeOf(entry);
+      this.#parts.onRefused(entry, error);
+      return;
+    }
+  }
+
   /** Fails all waiting records. */
   abort(error: BarnabasError): void {
     const entries = this.all;
@@ -141,6 +153,7 @@ export class PendingRecords {
         this.#topicFailed(topic, toBarnabasError(error));
       }
     }
+    this.#byTopic.delete(topic);
   }
 
   #topicKnown(topic: string, metadata: TopicMetadata): void {

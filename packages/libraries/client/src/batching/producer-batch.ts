@@ -5,7 +5,7 @@
  * This is a hot path: per-record code allocates nothing but array slots.
  */
 import { assert } from '@barnabas/common';
-import { BatchBuilder, MARKER_BATCH, markerRecord, NO_PRODUCER } from '@barnabas/protocol';
+import { BatchBuilder, decodeRecords, MARKER_BATCH, markerRecord, NO_PRODUCER } from '@barnabas/protocol';
 import type { BarnabasError, BatchBuilderOptions, ProducerState, Record as BatchRecord } from '@barnabas/protocol';
 import { BatchState } from './batch-state.js';
 import type { BatchTerms } from './batch-state.js';
@@ -21,6 +21,9 @@ import { traceparentIn } from '../observability/tracing.js';
  * collection.
  */
 export type Resolve = (metadata: RecordMetadata | Promise<never>) => void;
+
+/** Takes the place of a record's resolve function if nobody awaits its outcome. */
+const UNAWAITED: Resolve = (settled) => void Promise.resolve(settled).catch(() => {});
 
 /** Waits until a number of batches are settled. */
 export interface FlushToken {
@@ -39,6 +42,8 @@ export interface ProducerBatchParts extends BatchTerms {
   readonly keepsSources: boolean;
   /** Called once, after the records' promises are settled. */
   readonly onSettled: (batch: ProducerBatch, outcome: AppendResult | BarnabasError) => void;
+  /** Called for each withdrawn record that is left out of the batch. `source` is set only with `keepsSources`. */
+  readonly onLeftOut: (source: ProducerRecord | undefined, error: BarnabasError) => void;
 }
 
 export class ProducerBatch extends BatchState implements OutboundBatch {
@@ -49,6 +54,8 @@ export class ProducerBatch extends BatchState implements OutboundBatch {
   readonly #resolves: Resolve[] = [];
   readonly #timestamps: number[] = [];
   readonly #sources: ProducerRecord[] = [];
+  /** The reason for the latest withdrawal. */
+  #withdrawal: BarnabasError | undefined;
   isExtended = false;
   /** The batch is a whole transaction. It is sent without the transactional flag, so appending it commits it. */
   isDirect = false;
@@ -67,6 +74,10 @@ export class ProducerBatch extends BatchState implements OutboundBatch {
     this.builder = new BatchBuilder(Object.assign({}, parts.builder, memory));
   }
 
+  get destination(): { readonly topic: string; readonly partition: number } {
+    return this.#parts;
+  }
+
   /** Whether appending this batch commits the transaction. */
   get commits(): boolean {
     return this.isDirect || this.isMarker;
@@ -78,7 +89,7 @@ export class ProducerBatch extends BatchState implements OutboundBatch {
     marker.isMarker = true;
     const record = markerRecord({ outcome: 'commit', coordinatorEpoch: -1, timestamp });
     // The caller that commits learns the outcome from `onSettled`.
-    const isTaken = marker.tryAppend(record, undefined, (settled) => void Promise.resolve(settled).catch(() => {}));
+    const isTaken = marker.tryAppend(record, undefined, UNAWAITED);
     assert(isTaken, 'a marker fits in its batch');
     return marker;
   }
@@ -90,6 +101,37 @@ export class ProducerBatch extends BatchState implements OutboundBatch {
     this.#timestamps.push(record.timestamp);
     if (this.#parts.keepsSources && source !== undefined) this.#sources.push(source);
     return true;
+  }
+
+  /** Rejects the record with this resolve function, and marks it as withdrawn. Returns false if it is not here. */
+  withdraw(resolve: Resolve, error: BarnabasError): boolean {
+    const index = this.#resolves.indexOf(resolve);
+    if (index === -1) return false;
+    this.#resolves[index] = UNAWAITED;
+    this.#withdrawal = error;
+    resolve(Promise.reject(error));
+    return true;
+  }
+
+  get withdrawal(): BarnabasError | undefined {
+    return this.#withdrawal && this.#resolves.every((resolve) => resolve === UNAWAITED) ? this.#withdrawal : undefined;
+  }
+
+  /** Builds the batch again without its withdrawn records. */
+  dropWithdrawn(): void {
+    const error = this.#withdrawal;
+    if (error === undefined || this.builder === undefined) return;
+    const records = decodeRecords(this.builder.build());
+    const [resolves, sources] = [this.#resolves.splice(0), this.#sources.splice(0)];
+    this.#timestamps.length = 0;
+    this.recordCount = 0;
+    this.builder = new BatchBuilder(this.#parts.builder);
+    this.extend();
+    records.forEach((record, index) => {
+      const resolve = resolves[index] as Resolve;
+      if (resolve === UNAWAITED) this.#parts.onLeftOut(sources[index], error);
+      else assert(this.tryAppend(record, sources[index], resolve), 'a part of a batch fits in a batch');
+    });
   }
 
   /** Lets the batch grow beyond batch.size. */

@@ -20,6 +20,8 @@ export interface BuiltBatch<B> extends OutboundBatch {
   readonly createdMs: number;
   /** The batch has lingered for linger.ms, or must be sent immediately, for example because of a flush. */
   readonly isDue: boolean;
+  /** Removes the records whose callers have given up. Called before the batch is numbered. */
+  dropWithdrawn?(): void;
   /** Encodes the batch. */
   seal(state?: ProducerState): void;
   /** Gives the sealed batch a new sequence in a new epoch. The caller must know that it is in no log. */
@@ -115,6 +117,13 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     this.#sequences?.idReady(this.lane.resend);
   }
 
+  /** Fails an unsent batch of the partition. */
+  static failUnsent(partition: ProducerPartition, batch: ProducerBatch, error: BarnabasError): void {
+    if (partition.open === batch) partition.open = undefined;
+    else partition.#full.splice(partition.#full.indexOf(batch), 1);
+    batch.settle(error);
+  }
+
   /** Fails all unsent batches. */
   abort(error: BarnabasError): void {
     this.closeOpen();
@@ -137,6 +146,7 @@ export class ProducerPartition<B extends BuiltBatch<B> = ProducerBatch> implemen
     // The open batch accepts records until now, so batches get fuller while leaders are busy.
     if (this.#full.length === 0) this.closeOpen();
     const batch = this.#full.shift() as B;
+    batch.dropWithdrawn?.();
     batch.seal(this.#sequences?.assign(batch.recordCount));
     return batch;
   }

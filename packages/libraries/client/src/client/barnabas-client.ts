@@ -26,6 +26,8 @@ import type { ProducerOptions } from '../options/producer-options.js';
 import { Producer } from '../producer/producer.js';
 import type { QueueOptions } from '../options/queue-options.js';
 import { Queue } from '../queue/queue.js';
+import { queueResourcesOf } from '../queue/queue-resources.js';
+import type { QueueResources } from '../queue/queue-resources.js';
 import type { ConsumerRecord, RecordBytes } from '../records/records.js';
 import { runSql } from './sql.js';
 import type { SqlOptions } from './sql.js';
@@ -56,7 +58,7 @@ export class BarnabasClient {
   readonly #producers = new Set<Producer>();
   readonly #consumers = new Set<Consumer>();
   readonly #tables = new Set<Table>();
-  readonly #queues = new Set<Queue>();
+  readonly #queues: QueueResources;
   readonly #telemetry: Telemetry | undefined;
   /** Keeps the process alive between connections, because the system timers do not. */
   readonly #keepAlive: NodeJS.Timeout | undefined;
@@ -93,6 +95,7 @@ export class BarnabasClient {
     this.router = new ClusterRouter({ ...parts, view: this.#metadata });
     this.#metadata.start();
     const { router } = this;
+    this.#queues = queueResourcesOf(router);
     this.#telemetry = enableMetricsPush
       ? new Telemetry({ router, producers: this.#producers, consumers: this.#consumers })
       : undefined;
@@ -127,20 +130,26 @@ export class BarnabasClient {
   /** Creates a consumer, which is closed with the client. Call `subscribe` or `assign` before reading. */
   consumer(options: ConsumerOptions = {}): Consumer {
     this.#checkOpen(this.#closing !== undefined);
-    const consumer: Consumer = new Consumer(this.router, options, {
-      clientId: this.#clientId,
-      onClosed: () => this.#consumers.delete(consumer),
-    });
+    const { defaultApiTimeoutMs = this.router.options.defaultApiTimeoutMs } = options;
+    const consumer: Consumer = new Consumer(
+      this.router,
+      { ...options, defaultApiTimeoutMs },
+      {
+        clientId: this.#clientId,
+        onClosed: () => this.#consumers.delete(consumer),
+      },
+    );
     this.#consumers.add(consumer);
     return consumer;
   }
 
-  /** Opens a queue: a topic whose records are shared among workers and acknowledged individually. */
+  /**
+   * Opens a queue: a topic whose records are shared among workers and acknowledged individually. This is cheap, and a
+   * queue that only sends need not be closed.
+   */
   queue(name: string, options: QueueOptions = {}): Queue {
     this.#checkOpen();
-    const queue: Queue = new Queue(this.router, name, options, () => this.#queues.delete(queue));
-    this.#queues.add(queue);
-    return queue;
+    return new Queue(this.router, name, options);
   }
 
   /**
@@ -212,10 +221,10 @@ export class BarnabasClient {
     for (const producer of this.#producers) void producer.flush();
     await Promise.all([
       ...[...this.#consumers].map((consumer) => consumer.close(timeoutMs)),
-      ...[...this.#queues].map((queue) => queue.stopConsuming(timeoutMs)),
+      this.#queues.stopConsuming(timeoutMs),
     ]);
     this.#areProducersClosed = true;
-    const senders = [...this.#queues, ...this.#tables, ...this.#producers];
+    const senders = [this.#queues, ...this.#tables, ...this.#producers];
     await Promise.all(senders.map((sender) => sender.close(timeoutMs === undefined ? undefined : remainingMs())));
     stopFollowers(this.router);
     this.router.close();

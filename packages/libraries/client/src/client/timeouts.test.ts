@@ -123,3 +123,14 @@ test('timeouts beyond 32 bits are accepted, and do not overflow the fields of re
   await harness.run(harness.client.admin().deleteTopics(['t']));
   expect([sent.get('ProduceStream'), sent.get('DeleteTopics')]).toEqual([2 ** 31 - 1, 2 ** 31 - 1]);
 });
+
+test("a consumer's call ends at its client's timeout, and a table's write at the table's", async () => {
+  harness = new Harness({ topics: { stock: 1 }, client: { defaultApiTimeoutMs: 1_000 } });
+  const table = await harness.run(harness.client.table('stock', { timeoutMs: 1_000 }));
+  harness.cluster.setReachable(1, false);
+  const startedMs = harness.environment.time.monotonic();
+  const ends = harness.client.consumer().endOffsets([{ topic: 'stock', partition: 0 }]);
+  const results = await harness.run(Promise.allSettled([ends, table.set('a', '1'), table.update('b', () => '2')]));
+  expect(results.map(({ status }) => status)).toEqual(['rejected', 'rejected', 'rejected']);
+  expect(harness.environment.time.monotonic() - startedMs).toBeLessThan(1_500);
+});

@@ -50,6 +50,8 @@ export interface OutboundBatch extends BatchSize {
   ordinal: number;
   /** An attempt had an unknown outcome, so the batch may be in the log. Maintained by the sender. */
   isUncertain: boolean;
+  /** Set once the callers of all records have given up, so that the batch need not be retried. */
+  readonly withdrawal?: BarnabasError | undefined;
   /** Whether the result has been delivered. */
   readonly isSettled: boolean;
   /** Delivers the result. Only the first call has an effect. */

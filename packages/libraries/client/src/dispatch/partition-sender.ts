@@ -212,6 +212,19 @@ export class PartitionSender<B extends OutboundBatch = OutboundBatch> {
     this.#trimWindow();
     if (this.#inFlight.length > 0) return;
     this.#isMuted = false;
+    this.dropWithdrawn();
+    this.#feed.drained(this.#resend);
+  }
+
+  /** Gives up the retries if nobody awaits any of them. Dropping only some would leave a gap that fails the others. */
+  private dropWithdrawn(): void {
+    if (this.#inFlight.length > 0 || this.#resend.length === 0) return;
+    if (!this.#resend.every(({ withdrawal }) => withdrawal !== undefined)) return;
+    for (const batch of this.#resend.splice(0)) {
+      batch.settle(batch.withdrawal as BarnabasError);
+      this.#feed.failed(batch);
+    }
+    this.#trimWindow();
     this.#feed.drained(this.#resend);
   }
 
@@ -338,3 +351,7 @@ export const lastRefusalOf = <B extends OutboundBatch>(sender: PartitionSender<B
 /** Whether an earlier batch is still in flight. */
 export const isBehindOthers = <B extends OutboundBatch>(sender: PartitionSender<B>, batch: B): boolean =>
   sender['isBehind'](batch);
+
+/** Call this after a record of a batch that the sender has taken was withdrawn. */
+export const dropWithdrawnRetries = <B extends OutboundBatch>(sender: PartitionSender<B>): void =>
+  sender['dropWithdrawn']();

@@ -88,7 +88,10 @@ export interface ConsumerOptions {
    * Default none (client.rack).
    */
   readonly clientRack?: string;
-  /** Timeout for an offset request, including retries. ms, default 60,000 (default.api.timeout.ms). */
+  /**
+   * Timeout for an offset request, including retries. If unset, the client's option of this name applies. ms, default
+   * 60,000 (default.api.timeout.ms).
+   */
   readonly defaultApiTimeoutMs?: number;
   /**
    * Interceptors called for each batch before the application receives it, and for each commit. See

@@ -1,6 +1,8 @@
 /** Options of a queue and its workers. Times are in milliseconds. Names are Kafka's share group keys in camel case. */
 import { isShareReset } from '@barnabas/protocol';
 import type { ShareReset } from '@barnabas/protocol';
+import { isRecordFilter } from '../records/record-filter.js';
+import type { RecordFilter } from '../records/record-filter.js';
 import { flag, integer, oneOf, optional, resolveOptions, customType, text } from './option-table.js';
 import type { OptionTable } from './option-table.js';
 
@@ -34,6 +36,10 @@ export interface QueueOptions {
    * `earliest` (share.auto.offset.reset).
    */
   readonly autoOffsetReset?: ShareReset;
+  /** The group receives only the records that match, and counts the others as finished. Default all records. */
+  readonly filter?: RecordFilter | undefined;
+  /** Maximum deliveries per second, across all of the group's consumers. Default no limit. */
+  readonly maxRecordsPerSecond?: number | undefined;
   /** Create missing topics automatically, if the cluster allows it. Default true (allow.auto.create.topics). */
   readonly allowAutoCreateTopics?: boolean;
 }
@@ -54,6 +60,21 @@ export const QUEUE_OPTIONS: OptionTable<Required<QueueOptions>> = {
     kafka: 'share.auto.offset.reset',
     type: customType<ShareReset>('one of earliest, latest, by_duration:PnDTnHnMnS', isShareReset),
     default: 'earliest',
+  },
+  filter: {
+    type: optional(
+      customType<RecordFilter>(
+        'an object with key, keyPrefix or headers, whose values are strings or bytes',
+        isRecordFilter,
+      ),
+    ),
+    default: undefined,
+  },
+  maxRecordsPerSecond: {
+    type: optional(
+      customType<number>('a number of at least 0.001', (value) => Number.isFinite(value) && Number(value) >= 0.001),
+    ),
+    default: undefined,
   },
   allowAutoCreateTopics: { kafka: 'allow.auto.create.topics', type: flag, default: true },
 };

@@ -40,6 +40,12 @@ const capture = (resolve: Resolve): void => {
   lastResolve = resolve;
 };
 
+/** @internal A record that its sender can take back. */
+export interface WithdrawableSend {
+  readonly sent: Promise<RecordMetadata>;
+  readonly withdraw: (error: BarnabasError) => void;
+}
+
 /** Producer metrics, named after Kafka's. */
 export interface ProducerMetrics {
   /** Records acknowledged according to `acks`. */
@@ -79,6 +85,7 @@ export class Producer {
   #failed = 0;
   /** Records passed to the accumulator. */
   #entered = 0;
+  #lastEntered: Resolve | undefined;
   /** Of those, the records that have succeeded or failed. */
   #settled = 0;
   #isSuspended = false;
@@ -124,6 +131,16 @@ export class Producer {
     if (this.#closing !== undefined) return Promise.reject(closed());
     if (this.#transactions !== undefined) return this.#sendWithin(this.#transactions, record);
     return this.#send(record);
+  }
+
+  /**
+   * @internal Like `send`, for a producer that is open and not transactional. `withdraw` fails the record at once, and
+   * keeps it from being written unless an attempt has already been made.
+   */
+  sendWithdrawable(record: ProducerRecord): WithdrawableSend {
+    const sent = this.#send(record);
+    const resolve = this.#lastEntered as Resolve;
+    return { sent, withdraw: (error) => this.#accumulator.withdraw(resolve, error) };
   }
 
   /**
@@ -194,6 +211,7 @@ export class Producer {
     const promise = new Promise<RecordMetadata>(capture);
     const resolve = lastResolve;
     this.#entered++;
+    this.#lastEntered = resolve;
     try {
       const failure = this.#transactions?.failure;
       if (failure !== undefined) throw failure;
@@ -481,11 +499,11 @@ export class Producer {
     });
   }
 
-  #onRejected(source: ProducerRecord, error: BarnabasError): void {
+  #onRejected(source: ProducerRecord | undefined, error: BarnabasError): void {
     this.#errors.add(1, { error: error.errorName });
     this.#failed++;
     this.#transactions?.failed(error);
-    this.#acknowledge(undefined, error, source);
+    if (source !== undefined) this.#acknowledge(undefined, error, source);
   }
 
   #acknowledge(metadata: RecordMetadata | undefined, error: BarnabasError | undefined, source: ProducerRecord): void {

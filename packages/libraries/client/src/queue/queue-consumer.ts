@@ -8,6 +8,7 @@ import type { BarnabasError } from '@barnabas/protocol';
 import { countdown } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { CLOSE_TIMEOUT_MS, LoopBody, waitForApplication, watchClose } from '../loops/loop-body.js';
+import { invalidDetails } from './queue-errors.js';
 import { toQueueRecord } from './queue-records.js';
 import type { QueueRecord } from './queue-records.js';
 import { ShareLink } from './share-link.js';
@@ -17,6 +18,14 @@ import { ShareLink } from './share-link.js';
  * restarts its lock timeout.
  */
 export type AcknowledgeType = 'ACCEPT' | 'RELEASE' | 'REJECT' | 'RENEW';
+
+/** Details of a RELEASE or REJECT. */
+export interface AcknowledgeOptions {
+  /** With RELEASE: redeliver after this delay instead of the group's backoff. ms, at most 7 days. */
+  readonly retryDelayMs?: number | undefined;
+  /** If the record is a request and is not delivered again, its caller receives this as `failureCode`. */
+  readonly failureCode?: string | undefined;
+}
 
 export interface QueueConsumerParts {
   readonly start: v1.ShareStart;
@@ -120,8 +129,21 @@ export class QueueConsumer implements AsyncIterable<QueueRecord> {
     { topic, partition, offset }: Pick<QueueRecord, 'topic' | 'partition' | 'offset'>,
     type: AcknowledgeType = 'ACCEPT',
     reason = '',
+    options: AcknowledgeOptions = {},
   ): Promise<void> {
-    return this.#link.acknowledge({ topic, partition, offset, type: v1.AcknowledgeType[type], reason });
+    const invalid = invalidDetails(options);
+    if (invalid !== undefined) return Promise.reject(invalid);
+    const { failureCode, retryDelayMs: delayMs } = options;
+    const retryDelayMs = delayMs === undefined || type !== 'RELEASE' ? undefined : Math.ceil(delayMs);
+    return this.#link.acknowledge({
+      topic,
+      partition,
+      offset,
+      type: v1.AcknowledgeType[type],
+      reason,
+      retryDelayMs,
+      failureCode,
+    });
   }
 
   /**

@@ -1,5 +1,5 @@
 /** Queue record types, and the headers that implement queue features on top of the log. */
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, REQUEST_HEADERS } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { ConsumerRecord, ProducerHeaders, ProducerRecord, RecordBytes } from '../records/records.js';
 
@@ -7,8 +7,8 @@ import type { ConsumerRecord, ProducerHeaders, ProducerRecord, RecordBytes } fro
 export const QUEUE_HEADERS = {
   deliverAt: 'barnabas.deliver.at.ms',
   expiresAt: 'barnabas.expires.at.ms',
-  replyTo: 'barnabas.reply.to',
-  correlationId: 'barnabas.correlation.id',
+  replyTo: REQUEST_HEADERS.replyTo,
+  correlationId: REQUEST_HEADERS.correlationId,
   /** Restricts the record to one share group. Other groups skip it. */
   groupId: 'barnabas.group.id',
   /**
@@ -58,7 +58,9 @@ export function toProducerRecord(
     [QUEUE_HEADERS.expiresAt, expiresInMs === undefined ? undefined : nowMs + expiresInMs],
   ];
   const added = times.flatMap(([name, at]) => (at === undefined ? [] : [{ key: name, value: timeText(name, at) }]));
-  return { topic, key, value, headers: [...given, ...added] };
+  // An option replaces a header that was forwarded from another record.
+  const kept = given.filter((header) => !added.some(({ key: name }) => name === header.key));
+  return { topic, key, value, headers: [...kept, ...added] };
 }
 
 export function headerList(

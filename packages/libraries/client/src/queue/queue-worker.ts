@@ -3,21 +3,17 @@
  * when it throws. Its lock is renewed while the handler runs.
  */
 import { deferred, messageOf } from '@barnabas/common';
-import type { Logger, Timer, Timers } from '@barnabas/common';
+import type { Clock, Logger, Timer, Timers } from '@barnabas/common';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
+import { countdown } from '../cluster/backoff.js';
 import { waitForApplication, internalLoop } from '../loops/loop-body.js';
 import { partitionName } from '../records/records.js';
 import type { RecordBytes } from '../records/records.js';
 import { checkHandlerResult } from '../loops/handler-result.js';
 import { inProcessSpan, withTraceContext } from '../observability/trace-context.js';
 import type { QueueConsumer } from './queue-consumer.js';
+import { RejectRecord, RetryRecord } from './queue-errors.js';
 import type { QueueRecord } from './queue-records.js';
-
-/** Throw this from a handler to reject a record that can never be processed, so that it is not redelivered. */
-export class RejectRecord extends Error {
-  /** The name of the error class. */
-  override readonly name = 'RejectRecord';
-}
 
 /** Processes one record. The return value is sent as the reply if the record requests one, and is ignored otherwise. */
 export type QueueHandler = (
@@ -29,7 +25,10 @@ export interface QueueWorkerParts {
   readonly onClosed?: () => void;
   readonly consumer: QueueConsumer;
   readonly handler: QueueHandler;
+  /** Never rejects, even if a handler has returned something other than its type allows. */
   readonly reply: (record: QueueRecord, response: RecordBytes) => Promise<void>;
+  /** Without it, each step of `close` gets the whole timeout. */
+  readonly clock?: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
 }
@@ -37,10 +36,13 @@ export interface QueueWorkerParts {
 /** Renewals per lock duration. */
 const RENEWALS = 3;
 const FIRST_RENEWAL_MS = 1_000;
+const LEAVE_MS = 500;
 
 /** Runs a handler for each record of a queue, and renews the record's lock while the handler runs. */
 export class QueueWorker {
   readonly #running = new Map<string, { readonly record: QueueRecord; readonly handling: Promise<void> }>();
+  /** Records whose handlers have succeeded, and whose replies are being sent. */
+  readonly #replying = new Set<QueueRecord>();
   readonly #done = deferred<void>();
   #renewal: Timer | undefined;
   #isClosing = false;
@@ -60,10 +62,17 @@ export class QueueWorker {
   /** Stops taking records and waits for running handlers, for at most `timeoutMs` if given. */
   async close(timeoutMs?: number): Promise<void> {
     this.#isClosing = true;
+    const { clock } = this.parts;
+    const remainingMs = clock && timeoutMs !== undefined ? countdown(clock, timeoutMs) : undefined;
     const handled = Promise.allSettled([...this.#running.values()].map(({ handling }) => handling));
     await waitForApplication(this.parts, handled, timeoutMs ?? Number.POSITIVE_INFINITY);
     this.#renewal?.cancel();
-    await this.parts.consumer.close(timeoutMs);
+    for (const record of this.#replying) void this.#acknowledge(record, 'ACCEPT');
+    this.#replying.clear();
+    // Returning the records gracefully saves each of them an attempt, so it gets a moment even after the timeout.
+    await this.parts.consumer.close(
+      remainingMs ? Math.max(remainingMs(), Math.min(LEAVE_MS, timeoutMs ?? 0)) : timeoutMs,
+    );
     this.parts.onClosed?.();
     this.#done.resolve();
   }
@@ -89,37 +98,50 @@ export class QueueWorker {
   }
 
   async #handle(record: QueueRecord): Promise<void> {
-    const { consumer, handler, reply, logger } = this.parts;
-    const { topic, partition, offset } = record;
+    const { handler, reply } = this.parts;
+    let result: unknown;
     try {
-      try {
-        const response = await inProcessSpan([record], () => handler(record));
-        checkHandlerResult(response);
-        if (response !== undefined) await withTraceContext(record, () => reply(record, response as RecordBytes));
-      } catch (error) {
-        const reason = messageOf(error);
-        logger.warn(`A handler failed for queue ${topic}`, {
-          partition,
-          offset,
-          deliveryCount: record.deliveryCount,
-          error,
-          action:
-            error instanceof RejectRecord
-              ? 'check the record; it was rejected and is not redelivered'
-              : 'check the handler; the record is redelivered until it reaches deliveryCountLimit',
-        });
-        await consumer.acknowledge(record, error instanceof RejectRecord ? 'REJECT' : 'RELEASE', reason);
-        return;
-      }
-      await consumer.acknowledge(record, 'ACCEPT');
+      result = await inProcessSpan([record], () => handler(record));
+      checkHandlerResult(result);
+    } catch (error) {
+      return this.#handlerFailed(record, error);
+    }
+    if (result !== undefined) {
+      this.#replying.add(record);
+      await withTraceContext(record, () => reply(record, result as RecordBytes));
+      if (!this.#replying.delete(record)) return;
+    }
+    await this.#acknowledge(record, 'ACCEPT');
+  }
+
+  #handlerFailed(record: QueueRecord, error: unknown): Promise<void> {
+    const { topic, partition, offset, deliveryCount } = record;
+    const isRejected = error instanceof RejectRecord;
+    this.parts.logger.warn(`A handler failed for queue ${topic}`, {
+      partition,
+      offset,
+      deliveryCount,
+      error,
+      action: isRejected
+        ? 'check the record; it was rejected and is not redelivered'
+        : 'check the handler; the record is redelivered until it reaches deliveryCountLimit',
+    });
+    const retry = error instanceof RetryRecord ? error : undefined;
+    const details = { failureCode: (isRejected ? error : retry)?.failureCode, retryDelayMs: retry?.delayMs };
+    return this.#acknowledge(record, isRejected ? 'REJECT' : 'RELEASE', messageOf(error), details);
+  }
+
+  async #acknowledge(...request: Parameters<QueueConsumer['acknowledge']>): Promise<void> {
+    try {
+      await this.parts.consumer.acknowledge(...request);
     } catch (thrown) {
-      const error = toBarnabasError(thrown);
-      logger.warn('Failed to acknowledge record', {
+      const [{ topic, partition, offset }] = request;
+      this.parts.logger.warn('Failed to acknowledge record', {
         action: 'no action is needed; the record may be processed again',
         topic,
         partition,
         offset,
-        error,
+        error: toBarnabasError(thrown),
       });
     }
   }

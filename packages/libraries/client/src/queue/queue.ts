@@ -6,15 +6,16 @@ import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { watchClose } from '../loops/loop-body.js';
 import { resolveQueueOptions } from '../options/queue-options.js';
 import type { QueueOptions } from '../options/queue-options.js';
-import { Producer } from '../producer/producer.js';
-import type { ConsumerRecord, RecordMetadata } from '../records/records.js';
-import { ClusterTime } from './cluster-time.js';
+import { toWireFilter } from '../records/record-filter.js';
+import type { ConsumerRecord, ProducerRecord, RecordMetadata } from '../records/records.js';
 import { QueueConsumer } from './queue-consumer.js';
-import { QUEUE_HEADERS, headerList, headerOf, toProducerRecord } from './queue-records.js';
+import { toProducerRecord } from './queue-records.js';
 import type { QueueMessage } from './queue-records.js';
+import { queueResourcesOf } from './queue-resources.js';
+import type { Operation, QueueResources } from './queue-resources.js';
 import { QueueWorker } from './queue-worker.js';
 import type { QueueHandler } from './queue-worker.js';
-import { Replies } from './replies.js';
+import { sendReply, startRequest } from './requests.js';
 
 /** Options of `Queue.process`. */
 export interface ProcessOptions {
@@ -36,13 +37,19 @@ export interface ReceiveOptions {
 
 /** Options of `Queue.request`. */
 export interface QueueRequestOptions {
-  /** How long to wait for the reply. ms, default 30,000. */
+  /** The limit for the whole call, including sending the request. ms, default 30,000. */
   readonly timeoutMs?: number;
+  /** Cancels the call, which rejects with the signal's reason. A request that has been written may still be processed. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Fail with the failure code NO_WORKER, without sending, if the queue's `groupId` has no connected worker. The answer
+   * may be a second old. Requires DESCRIBE on the group. Default false.
+   */
+  readonly requireWorker?: boolean;
 }
 
 const DEFAULT_CONCURRENCY = 10;
 const DEFAULT_MAX_RECORDS = 100;
-const REQUEST_MS = 30_000;
 
 /**
  * A topic whose records are shared among any number of workers, and accepted or released individually. The cluster
@@ -56,38 +63,34 @@ const REQUEST_MS = 30_000;
 export class Queue {
   readonly #options: Readonly<Required<QueueOptions>>;
   readonly #open = new Set<{ close(timeoutMs?: number): Promise<void> }>();
-  readonly #time: ClusterTime;
-  /** Sends that wait for the cluster's time, and have not reached the producer yet. */
-  readonly #preparing = new Set<Promise<unknown>>();
+  /** Sends and replies in progress, which `close` waits for. */
+  readonly #sends = new Set<Operation<unknown>>();
+  readonly #requests = new Set<Operation<unknown>>();
+  readonly #router: ClusterRouter;
+  readonly #resources: QueueResources;
   #isStopping = false;
   #isClosed = false;
-  #producer: Producer | undefined;
-  #replies: Replies | undefined;
   #closing: Promise<void> | undefined;
 
   /** @internal Use BarnabasClient.queue to create a queue. */
   constructor(
-    private readonly router: ClusterRouter,
+    router: ClusterRouter,
     readonly name: string,
     given: QueueOptions,
-    private readonly onClosed: () => void,
+    private readonly onClosed?: () => void,
   ) {
+    this.#router = router;
+    this.#resources = queueResourcesOf(router);
     this.#options = resolveQueueOptions(given);
-    this.#time = new ClusterTime(router);
   }
 
   /** Sends a record, and resolves when it is durably stored. It will then be either processed or dead-lettered. */
   async send(message: QueueMessage): Promise<RecordMetadata> {
-    const sender = this.#sender();
-    const { delayMs, expiresInMs } = message;
-    const ready = this.#time.ready(delayMs !== undefined || expiresInMs !== undefined);
-    this.#preparing.add(ready);
-    try {
-      await ready;
-    } finally {
-      this.#preparing.delete(ready);
-    }
-    return sender.send(toProducerRecord(this.name, message, this.#time.now()));
+    this.#checkOpen();
+    const { time } = this.#resources;
+    const ready = time.ready(message.delayMs !== undefined || message.expiresInMs !== undefined);
+    const record = (): ProducerRecord => toProducerRecord(this.name, message, time.now());
+    return this.#track(this.#sends, this.#resources.send(ready, record, this.#options.allowAutoCreateTopics));
   }
 
   /** Runs the handler for each record. The record is accepted if the handler returns, and released if it throws. */
@@ -96,54 +99,50 @@ export class Queue {
     { concurrency = DEFAULT_CONCURRENCY, lowerPriority = [] }: ProcessOptions = {},
   ): QueueWorker {
     const consumer = this.#consume(concurrency, lowerPriority);
+    const { clock, timers, logger } = this.#router.environment;
     const worker: QueueWorker = new QueueWorker({
       name: this.name,
-      onClosed: () => this.#open.delete(worker),
+      onClosed: () => this.#forget(this.#open, worker),
       consumer,
       handler,
-      timers: this.router.environment.timers,
-      logger: this.router.environment.logger,
-      reply: async (record, value) => {
-        const topic = headerOf(record, QUEUE_HEADERS.replyTo);
-        const correlationId = headerOf(record, QUEUE_HEADERS.correlationId) ?? '';
-        if (topic === undefined) return;
-        await this.#sender().send({ topic, value, headers: { [QUEUE_HEADERS.correlationId]: correlationId } });
-      },
+      clock,
+      timers,
+      logger,
+      reply: (record, result) =>
+        sendReply(this.#router, this.#options.allowAutoCreateTopics, record, result, (reply) => {
+          this.#checkOpen();
+          const sending = this.#resources.send(undefined, () => reply, this.#options.allowAutoCreateTopics);
+          return this.#track(this.#sends, sending);
+        }),
     });
-    this.#open.add(worker);
+    this.#remember(this.#open, worker);
     return worker;
   }
 
   /** Creates a consumer whose records the application acknowledges explicitly. */
   consumer({ maxRecords = DEFAULT_MAX_RECORDS, lowerPriority = [] }: ReceiveOptions = {}): QueueConsumer {
     const consumer = this.#consume(maxRecords, lowerPriority);
-    this.#open.add(consumer);
+    this.#remember(this.#open, consumer);
     return consumer;
   }
 
-  /** Sends a record and resolves with its handler's reply. Rejects with REQUEST_TIMED_OUT if none arrives in time. */
-  async request(message: QueueMessage, { timeoutMs = REQUEST_MS }: QueueRequestOptions = {}): Promise<ConsumerRecord> {
+  /**
+   * Sends a record and resolves with its handler's reply. Rejects with a RequestFailedError if the request is rejected
+   * or reaches the delivery limit, and with REQUEST_TIMED_OUT if no reply arrives in time.
+   */
+  async request(message: QueueMessage, options: QueueRequestOptions = {}): Promise<ConsumerRecord> {
     this.#checkOpen();
-    this.#replies ??= new Replies(this.router, `${this.name}.replies`);
-    const { topic } = this.#replies;
-    const { correlationId, ready, reply } = this.#replies.expect(timeoutMs);
-    await ready;
-    await this.#time.ready(true);
-    // A handler may forward the headers of the request that it is serving.
-    const own: readonly string[] = [QUEUE_HEADERS.replyTo, QUEUE_HEADERS.correlationId, QUEUE_HEADERS.expiresAt];
-    const headers = [
-      ...headerList(message.headers).filter(({ key }) => !own.includes(key)),
-      { key: QUEUE_HEADERS.replyTo, value: topic },
-      { key: QUEUE_HEADERS.correlationId, value: correlationId },
-    ];
-    const request = { expiresInMs: timeoutMs, ...message, headers };
-    await this.#sender().send(toProducerRecord(this.name, request, this.#time.now()));
-    return reply;
+    const { groupId = this.name, allowAutoCreateTopics } = this.#options;
+    const queue = { topic: this.name, groupId, allowAutoCreateTopics };
+    return this.#track(this.#requests, startRequest(this.#resources, queue, message, options));
   }
 
   /** Waits for running handlers and pending sends, for at most `timeoutMs` if given, and closes the queue. */
   close(timeoutMs?: number): Promise<void> {
-    return watchClose(this.router.environment, () => (this.#closing ??= this.#close(timeoutMs)));
+    return watchClose(
+      this.#router.environment,
+      () => (this.#closing ??= this.#close(timeoutMs).finally(this.onClosed)),
+    );
   }
 
   /** @internal For BarnabasClient: closes the queue's workers and consumers. Sending remains possible until `close`. */
@@ -153,57 +152,69 @@ export class Queue {
   }
 
   async #close(timeoutMs: number | undefined): Promise<void> {
-    const { clock, timers } = this.router.environment;
+    const { clock, timers } = this.#router.environment;
     const remainingMs = countdown(clock, timeoutMs ?? Number.POSITIVE_INFINITY);
     if (this.#open.size > 0) await this.stopConsuming(timeoutMs);
     this.#isClosed = true;
-    if (this.#preparing.size > 0) {
-      const prepared = Promise.allSettled(this.#preparing);
-      await (Number.isFinite(remainingMs()) ? Promise.race([prepared, sleep(timers, remainingMs())]) : prepared);
-    }
-    this.#replies?.close();
-    await this.#producer?.close(remainingMs());
-    this.onClosed();
+    const closed = new BarnabasError('INVALID_REQUEST', 'The queue is closed');
+    for (const request of this.#requests) request.cancel(closed);
+    if (this.#sends.size === 0) return;
+    const sent = Promise.allSettled([...this.#sends].map(({ result }) => result));
+    await (Number.isFinite(remainingMs()) ? Promise.race([sent, sleep(timers, remainingMs())]) : sent);
+    const late = new BarnabasError('REQUEST_TIMED_OUT', 'The queue was closed before the acknowledgement arrived');
+    for (const send of this.#sends) send.cancel(late);
   }
 
-  #sender(): Producer {
-    const { allowAutoCreateTopics } = this.#options;
-    if (this.#producer === undefined) {
-      this.#checkOpen();
-      this.#producer = new Producer(this.router, { allowAutoCreateTopics, lingerMs: 0 });
-    }
-    return this.#producer;
+  #track<T>(operations: Set<Operation<unknown>>, operation: Operation<T>): Promise<T> {
+    const forget = (): void => this.#forget(operations, operation);
+    this.#remember(operations, operation);
+    operation.result.then(forget, forget);
+    return operation.result;
+  }
+
+  /** The client refers to a queue only while it is busy, because an application may create one for each call. */
+  #remember<T>(items: Set<T>, item: T): void {
+    items.add(item);
+    this.#resources.busyQueues.add(this);
+  }
+
+  #forget<T>(items: Set<T>, item: T): void {
+    items.delete(item);
+    if (this.#open.size + this.#sends.size + this.#requests.size === 0) this.#resources.busyQueues.delete(this);
   }
 
   #consume(maxRecords: number, lowerPriority: readonly string[]): QueueConsumer {
-    this.#checkOpen(this.#isStopping || this.#isClosed);
+    this.#checkOpen(this.#isStopping || this.#resources.isStopping || this.#isClosed);
     const { groupId = this.name, allowAutoCreateTopics: allowAutoTopicCreation } = this.#options;
     const settings = this.#settings();
     const topics = [this.name, ...lowerPriority];
-    const consumer: QueueConsumer = new QueueConsumer(this.router, {
+    const consumer: QueueConsumer = new QueueConsumer(this.#router, {
       start: { groupId, topics, maxRecords, settings },
       topics: settings.deadLetterTopic === '' ? topics : [...topics, settings.deadLetterTopic],
       allowAutoTopicCreation,
-      onClosed: () => this.#open.delete(consumer),
+      onClosed: () => this.#forget(this.#open, consumer),
     });
     return consumer;
   }
 
   #settings(): v1.ShareGroupSettings {
     const { deadLetterTopic = `${this.name}.dead`, order, autoOffsetReset, ...rest } = this.#options;
-    const { deliveryCountLimit, recordLockDurationMs, retryBackoffMs, retryBackoffMaxMs } = rest;
+    const { deliveryCountLimit, recordLockDurationMs, retryBackoffMs, retryBackoffMaxMs, filter, maxRecordsPerSecond } =
+      rest;
     return {
       deliveryCountLimit,
       recordLockDurationMs,
       retryBackoffMs,
       retryBackoffMaxMs,
       deadLetterTopic,
+      filter: filter && toWireFilter(filter),
+      maxRecordsPerSecond,
       order: order === 'key' ? v1.ShareOrder.KEY : v1.ShareOrder.NONE,
       ...shareResetToProto(autoOffsetReset),
     };
   }
 
-  #checkOpen(isClosed = this.#isClosed): void {
+  #checkOpen(isClosed = this.#isClosed || this.#resources.isClosed): void {
     if (isClosed) throw new BarnabasError('INVALID_REQUEST', `Queue ${this.name} is closed`);
   }
 }

@@ -13,7 +13,7 @@ import { deferred, sleep } from '@barnabas/common';
 import type { Deferred, Timer } from '@barnabas/common';
 import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallOptions, Channel, MessageStream } from '@barnabas/rpc';
-import { backoffMs } from '../cluster/backoff.js';
+import { backoffMs, countdown } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { TopicPartition } from '../records/records.js';
 
@@ -40,6 +40,8 @@ export interface LinkAcknowledgement extends TopicPartition {
   readonly offset: number;
   readonly type: v1.AcknowledgeType;
   readonly reason: string;
+  readonly retryDelayMs?: number | undefined;
+  readonly failureCode?: string | undefined;
 }
 
 interface Batch {
@@ -60,6 +62,8 @@ export class ShareLink {
   readonly #closed = deferred<void>();
   #nextId = 1;
   #acceptsMore = false;
+  #acceptsControls = false;
+  #hasWarnedOfDelays = false;
   readonly #sent = new Map<number, Batch>();
   #waiting: Batch[] = [];
   #isFlushDue = false;
@@ -77,11 +81,17 @@ export class ShareLink {
     void this.#run();
   }
 
-  acknowledge({ topic, partition, offset, type, reason }: LinkAcknowledgement): Promise<void> {
+  acknowledge(acknowledgement: LinkAcknowledgement): Promise<void> {
+    const { topic, partition, offset, type, reason, retryDelayMs, failureCode } = acknowledgement;
     if (this.#isClosed) return Promise.reject(closedError());
+    if (retryDelayMs !== undefined && !this.#acceptsControls) this.#warnOfDelays();
     let batch = this.#waiting.find(({ request, pendingResponses }) => {
       const isSamePartition = request.partition === partition && request.topic === topic;
-      const isSameEnd = request.type === type && request.reason === reason;
+      const isSameEnd =
+        request.type === type &&
+        request.reason === reason &&
+        request.retryDelayMs === retryDelayMs &&
+        request.failureCode === failureCode;
       // Only one delivery of a record can be accepted, and the coordinator decides which. If two shared a response:
       //   1. The record's lock expires, or the coordinator moves, and the record is redelivered to the same consumer.
       //   2. Both handlers return within a millisecond, or while the stream is broken.
@@ -89,7 +99,16 @@ export class ShareLink {
       return isSamePartition && isSameEnd && (type === v1.AcknowledgeType.RENEW || !pendingResponses.has(offset));
     });
     if (batch === undefined) {
-      const request = { correlationId: this.#nextId++, topic, partition, offsets: [], type, reason };
+      const request = {
+        correlationId: this.#nextId++,
+        topic,
+        partition,
+        offsets: [],
+        type,
+        reason,
+        retryDelayMs,
+        failureCode,
+      };
       batch = { request, pendingResponses: new Map() };
       this.#waiting.push(batch);
     }
@@ -106,6 +125,15 @@ export class ShareLink {
     return response.promise;
   }
 
+  #warnOfDelays(): void {
+    if (this.#hasWarnedOfDelays) return;
+    this.#hasWarnedOfDelays = true;
+    this.router.environment.logger.warn("The cluster does not support retry delays, so the group's backoff applies", {
+      groupId: this.options.start.groupId,
+      action: 'upgrade the cluster',
+    });
+  }
+
   /** Waits for pending acknowledgements or the timeout, then returns the remaining records. */
   async close(timeoutMs: number): Promise<void> {
     if (this.#isClosed) return;
@@ -113,14 +141,15 @@ export class ShareLink {
       ...batch.pendingResponses.values(),
     ]);
     const responded = Promise.allSettled(responses.map(({ promise }) => promise));
-    const { timers } = this.router.environment;
+    const { clock, timers } = this.router.environment;
+    const remainingMs = countdown(clock, timeoutMs);
     this.#flush();
     if (responses.length > 0) await Promise.race([responded, sleep(timers, timeoutMs)]);
     this.#isClosed = true;
     this.#drainTimer?.cancel();
     this.#rejectAll(closedError());
     this.#closed.resolve();
-    if (this.#stream !== undefined) await this.#leave(this.#stream, timeoutMs);
+    if (this.#stream !== undefined) await this.#leave(this.#stream, remainingMs());
   }
 
   /** Closes the stream gracefully, so that the records still held do not count as delivered. */
@@ -187,6 +216,7 @@ export class ShareLink {
     const started = deferred<Stream>();
     const stream = channel.client(v1.ShareServiceDefinition).shareConsume();
     let isStarted = false;
+    let isUnsupported = false;
     const timer = this.router.environment.timers.after(timeoutMs, () => {
       started.reject(
         new BarnabasError('REQUEST_TIMED_OUT', `The share group coordinator did not respond within ${timeoutMs} ms`),
@@ -195,7 +225,13 @@ export class ShareLink {
     });
     stream.handle({
       onMessage: ({ response }) => {
+        if (isUnsupported) return;
         if (response?.$case === 'started') {
+          this.#acceptsControls = response.started.acceptsControls === true;
+          const { filter, maxRecordsPerSecond } = this.options.start.settings ?? {};
+          isUnsupported = !this.#acceptsControls && (filter ?? maxRecordsPerSecond) !== undefined;
+          // A graceful end returns the records that are in flight without counting a delivery.
+          if (isUnsupported) return stream.end();
           this.lockDurationMs = response.started.recordLockDurationMs;
           this.#memberId = response.started.memberId;
           this.#acceptsMore = response.started.acceptsMore === true;
@@ -215,6 +251,7 @@ export class ShareLink {
       onClose: (error) => {
         timer.cancel();
         if (isStarted) ended.resolve(error);
+        else if (isUnsupported) started.reject(unsupportedError());
         else
           started.reject(
             error ?? new BarnabasError('NETWORK_EXCEPTION', 'The share group coordinator closed the stream'),
@@ -317,4 +354,11 @@ function bundled(requests: readonly v1.ShareAcknowledge[]): v1.ShareAcknowledge[
 
 function closedError(): BarnabasError {
   return new BarnabasError('INVALID_REQUEST', 'The queue consumer is closed');
+}
+
+function unsupportedError(): BarnabasError {
+  return new BarnabasError(
+    'UNSUPPORTED_VERSION',
+    'The cluster does not support filters and rate limits for queues. Upgrade it, or remove filter and maxRecordsPerSecond.',
+  );
 }

@@ -7,6 +7,8 @@ import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { TopicMetadata } from '../cluster/cluster-view.js';
 import { existingTopic } from '../cluster/topic-lookup.js';
 import { partitionForKey } from '../records/murmur2.js';
+import { PRODUCER_OPTIONS } from '../options/producer-options.js';
+import type { ProducerOptions } from '../options/producer-options.js';
 import { Producer } from '../producer/producer.js';
 import type {
   AppendCondition,
@@ -29,7 +31,7 @@ const WARN_INTERVAL_MS = 60_000;
 export interface TableOptions {
   /**
    * How long to wait for the table to catch up, and for each write to appear in it. ms, default 30,000. If set, it also
-   * limits the wait for a missing topic, which is otherwise 5,000 ms.
+   * limits the wait for a missing topic, which is otherwise 5,000 ms, and for the acknowledgement of a write.
    */
   readonly timeoutMs?: number;
   /**
@@ -87,7 +89,7 @@ export class Table {
       isQuiet: true,
       waitsForTopic: true,
     });
-    this.#producer = new Producer(router, { lingerMs: 0 });
+    this.#producer = new Producer(router, { lingerMs: 0, ...writeTimeouts(timeoutMs) });
     this.#stopListening = router.onChange(() => {
       const topic = router.view.topic(name);
       if (this.#partitionCount > 0 && topic !== undefined) this.#follow(topic);
@@ -301,4 +303,15 @@ export class Table {
       action: 'fix the cause, which may be an onChange listener, and open the table again',
     });
   }
+}
+
+/** Shortens the producer's timeouts to that of the table. */
+function writeTimeouts(timeoutMs = Number.POSITIVE_INFINITY): ProducerOptions {
+  const limit = (name: 'deliveryTimeoutMs' | 'requestTimeoutMs' | 'maxBlockMs'): number =>
+    Math.min(PRODUCER_OPTIONS[name].default, Math.max(1, Math.ceil(timeoutMs)));
+  return {
+    deliveryTimeoutMs: limit('deliveryTimeoutMs'),
+    requestTimeoutMs: limit('requestTimeoutMs'),
+    maxBlockMs: limit('maxBlockMs'),
+  };
 }

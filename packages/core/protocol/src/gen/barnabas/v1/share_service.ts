@@ -246,7 +246,14 @@ export interface ShareStarted {
   /** How long the consumer may hold a record without renewing its lock, in milliseconds. */
   recordLockDurationMs: number;
   /** Whether a message may carry several acknowledgements (ShareAcknowledge.more). */
-  acceptsMore?: boolean | undefined;
+  acceptsMore?:
+    | boolean
+    | undefined;
+  /**
+   * Whether the nodes on this stream know `retry_delay_ms`, `filter` and `max_records_per_second`. Older nodes ignore
+   * those fields.
+   */
+  acceptsControls?: boolean | undefined;
 }
 
 /** Records that the consumer holds until their locks expire. */
@@ -1349,7 +1356,7 @@ export const ShareConsumeResponse = {
 };
 
 function createBaseShareStarted(): ShareStarted {
-  return { memberId: "", recordLockDurationMs: 0, acceptsMore: undefined };
+  return { memberId: "", recordLockDurationMs: 0, acceptsMore: undefined, acceptsControls: undefined };
 }
 
 export const ShareStarted = {
@@ -1362,6 +1369,9 @@ export const ShareStarted = {
     }
     if (message.acceptsMore !== undefined) {
       writer.uint32(24).bool(message.acceptsMore);
+    }
+    if (message.acceptsControls !== undefined) {
+      writer.uint32(32).bool(message.acceptsControls);
     }
     return writer;
   },
@@ -1394,6 +1404,13 @@ export const ShareStarted = {
 
           message.acceptsMore = reader.bool();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.acceptsControls = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1411,6 +1428,7 @@ export const ShareStarted = {
     message.memberId = object.memberId ?? "";
     message.recordLockDurationMs = object.recordLockDurationMs ?? 0;
     message.acceptsMore = object.acceptsMore ?? undefined;
+    message.acceptsControls = object.acceptsControls ?? undefined;
     return message;
   },
 };

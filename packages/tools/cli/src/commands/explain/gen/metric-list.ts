@@ -151,6 +151,7 @@ barnabas_request_seconds{request} histogram Time from the arrival of a request t
 barnabas_scrub_last_verified_timestamp_seconds{directory} gauge When the last complete scrub of a directory ended, or 0 if there was none.
 barnabas_scrub_problems{directory} gauge Logs that the latest scrub of a directory could not read or repair.
 barnabas_scrub_verified_bytes_total{directory} counter Bytes that the scrubber has read and verified.
+barnabas_service_calls_total{service,method,status} counter Calls of registered services, by gRPC status.
 barnabas_share_consumers gauge Consumers in share groups coordinated by this broker.
 barnabas_share_groups gauge Share groups coordinated by this broker.
 barnabas_share_partitions_loading gauge Partitions of __share_group_state that are being loaded.

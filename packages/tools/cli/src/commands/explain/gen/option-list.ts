@@ -54,7 +54,7 @@ consumer-options|fetchMaxWaitMs|ms|500|fetch.max.wait.ms|How long the leader may
 consumer-options|checkCrcs||true|check.crcs|Verify the CRC32C of every batch.
 consumer-options|maxDecompressedBytes|bytes|67,108,864||Maximum size of a batch after decompression.
 consumer-options|clientRack||none|client.rack|The application's rack. If the brokers set replica.selector.class, the consumer fetches from replicas in this rack.
-consumer-options|defaultApiTimeoutMs|ms|60,000|default.api.timeout.ms|Timeout for an offset request, including retries.
+consumer-options|defaultApiTimeoutMs|ms|60,000|default.api.timeout.ms|Timeout for an offset request, including retries. If unset, the client's option of this name applies.
 consumer-options|interceptors||none|interceptor.classes|Interceptors called for each batch before the application receives it, and for each commit. See ConsumerInterceptor.
 consumer-options|maxPollRecords||500|max.poll.records|Maximum number of records that one poll returns.
 consumer-options|filter||none||Receive only the records with this key, keyPrefix or headers. The server skips the others, and commits advance past them, so all members of a group need the same filter.
@@ -71,6 +71,8 @@ queue-options|retryBackoffMaxMs|ms|60,000||Maximum backoff before a redelivery.
 queue-options|deadLetterTopic||the queue's name and .dead|errors.deadletterqueue.topic.name|The dead letter topic, for records that are rejected, expire or reach the delivery limit. Set it to '' to drop them.
 queue-options|order||key||With key, records with the same key are delivered one at a time, in order. With none, no record waits for another.
 queue-options|autoOffsetReset||earliest|share.auto.offset.reset|Where a new group starts: earliest, latest, or by_duration:PT1H for the last hour's records.
+queue-options|filter||all records||The group receives only the records that match, and counts the others as finished.
+queue-options|maxRecordsPerSecond||no limit||Maximum deliveries per second, across all of the group's consumers.
 queue-options|allowAutoCreateTopics||true|allow.auto.create.topics|Create missing topics automatically, if the cluster allows it.
 streams-options|applicationId|||application.id|Identifies the application, and names its group, internal topics and state. Must be the same on all instances.
 streams-options|client||||Client options for connecting to the cluster.
