@@ -107,7 +107,19 @@ class Command:
 
     def reply(self, request: Record) -> str:
         self.begin_job(request)
-        return str(-int(request.text))
+        n = int(request.text)
+        if n == 404:
+            raise barnabas.Reject("no such item", code="NOT_FOUND")
+        if n == 503:
+            raise barnabas.Retry("try later", code="BUSY", delay=0.01)
+        return " " * 2_000_000 if n == 413 else str(-n)
+
+    def server_options(self) -> dict[str, Any]:
+        controls = {"filter": barnabas.Filter(key_prefix=self.keyPrefix), "max_records_per_second": 1000}
+        return {"retry_backoff": 600, "max_retry_backoff": 600, **(controls if self.keyPrefix else {})}
+
+    def request_options(self) -> dict[str, Any]:
+        return {"headers": self.headers, "timeout": self.timeoutMs / 1000, "require_worker": bool(self.requireWorker)}
 
     @contextmanager
     def appending(self) -> Iterator[dict[str, Any]]:
@@ -152,11 +164,11 @@ def run_blocking(client: barnabas.Client, c: Command) -> None:
             if int(record.text) == c.commitOn:
                 consumer.commit(records=record)
     elif c.op == "serve":
-        task = client.work(c.topic, c.reply)
+        task = client.work(c.topic, c.reply, **c.server_options())
         c.stop = task.stop
         task.wait()
     elif c.op == "request":
-        c.on_record(client.request(c.topic, str(c.n), headers=c.headers, timeout=c.timeoutMs / 1000))
+        c.on_record(client.request(c.topic, str(c.n), **c.request_options()))
     elif c.op == "append":
         with c.appending() as arguments:
             c.emit("written", offset=(client.producer().append(**arguments))[-1].offset)
@@ -211,11 +223,11 @@ async def run_asyncio(client: aio.Client, c: Command) -> None:
             if int(record.text) == c.commitOn:
                 await consumer.commit(records=record)
     elif c.op == "serve":
-        task = client.work(c.topic, lambda request: asyncio.sleep(0, c.reply(request)))
+        task = client.work(c.topic, lambda request: asyncio.sleep(0, c.reply(request)), **c.server_options())
         c.stop = task.stop
         await task.wait()
     elif c.op == "request":
-        c.on_record(await client.request(c.topic, str(c.n), headers=c.headers, timeout=c.timeoutMs / 1000))
+        c.on_record(await client.request(c.topic, str(c.n), **c.request_options()))
     elif c.op == "append":
         with c.appending() as arguments:
             c.emit("written", offset=(await client.producer().append(**arguments))[-1].offset)

@@ -16,6 +16,8 @@ from .errors import (
     NotFoundError,
     RecordTooLargeError,
     Reject,
+    RequestFailedError,
+    Retry,
     SerializationError,
     UnavailableError,
 )
@@ -52,6 +54,8 @@ __all__ = [
     "RecordMetadata",
     "RecordTooLargeError",
     "Reject",
+    "RequestFailedError",
+    "Retry",
     "Scram",
     "Serde",
     "SerializationError",

@@ -21,14 +21,14 @@ from ._cursors import Recipient
 from ._member import Member, Partition, Rebalance
 from ._monitor import Monitor, Wait
 from ._ping import Ping
-from ._producer import ProducerCore, Producers
+from ._producer import DELIVERY_TIMEOUT, ProducerCore, Producers
 from ._reader import Reader, start_position
-from ._requests import Replies
+from ._requests import Requests, needs_reply
 from ._session import Oversized, Session, topic_list
 from ._signals import on_sigterm
 from ._transform import Encoded, TransformSession
 from .errors import ClosedError
-from .records import Compression, Filter, Record, RecordMetadata, Start, TopicPartition
+from .records import Compression, Data, Filter, Headers, Record, RecordMetadata, Start, TopicPartition
 from .security import TLS, Credentials
 from .v1 import log_service_pb2, record_pb2
 
@@ -92,7 +92,7 @@ class ClientBase:
         self._has_exit_handler = False
         self._lock = threading.Lock()
         self._producers = Producers()
-        self._replies: dict[str, Replies] = {}
+        self._requests: Requests | None = None
 
     @property
     def stopping(self) -> bool:
@@ -120,11 +120,22 @@ class ClientBase:
         self._register_exit_handler()
         return core
 
-    def _replies_of(self, queue: str) -> Replies:
+    def _shared_requests(self) -> Requests:
+        if self._requests is None:
+            core = self._producer_core(BATCH_BYTES, BUFFER_BYTES, DELIVERY_TIMEOUT, "none")
+            with self._lock:
+                self._requests = self._requests or Requests(self._connection, core, self._wait)
+        return self._requests
+
+    async def _request(
+        self, topic: str, value: Data, key: Data, headers: Headers | None, timeout: float, worker_group: str | None
+    ) -> Record:
         self._check_open()
-        if not isinstance(queue, str) or not queue:
-            raise ValueError(f"Expected a topic name, not {queue!r}.")
-        return self._replies.get(queue) or self._replies.setdefault(queue, Replies(self._connection, queue))
+        return await self._shared_requests().request(topic, value, key, headers, timeout, worker_group)
+
+    async def _reply(self, request: Record, result: object, session: Session) -> None:
+        if needs_reply(request, result) and not self._closing:
+            await self._shared_requests().reply(request, result, lambda: session.stopping)
 
     def _flush_at_exit(self) -> None:
         if not self._connection.is_inherited():
@@ -153,6 +164,7 @@ class ClientBase:
             stack.callback(self._connection.close)
             stack.callback(_process.forget, self._flush_at_exit)
             stack.push_async_callback(self._close_producers, self._wait, timeout)
+            stack.callback(lambda: self._requests.close() if self._requests else None)
             stack.callback(setattr, self, "_closing", True)
             for child in self._children:
                 stack.push_async_callback(self._close_child, child, CLOSE_TIMEOUT if timeout is None else timeout)

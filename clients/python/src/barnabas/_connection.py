@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import os
 import queue
@@ -9,17 +10,18 @@ import random
 import threading
 import time
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, ParamSpec, TypeVar
 
 import grpc
 from google.protobuf.message import Message
 
 from . import _hedging, _process
 from ._monitor import MAX_WAIT
-from ._status import from_status, in_context
+from ._status import from_status, in_context, make_error
 from .errors import AuthenticationError, BarnabasError, ClosedError
 from .security import TLS, Credentials, OAuth, Plain, _is_loopback
 from .v1.authentication_service_pb2 import AuthenticateResponse
@@ -29,6 +31,7 @@ log = logging.getLogger("barnabas")
 
 Response = TypeVar("Response", bound=Message)
 Result = TypeVar("Result")
+Arguments = ParamSpec("Arguments")
 
 WARN_AFTER = 3.0
 _TLS_CHECK_INTERVAL = 5.0
@@ -38,6 +41,8 @@ MAX_RECORD_BYTES = 60 * 1024 * 1024
 """A compressed record can be much larger than any request. The server replaces larger ones with placeholders."""
 _deadline: ContextVar[float | None] = ContextVar("deadline", default=None)
 """When the operation that is being retried must end."""
+_abandoned: ContextVar[threading.Event | None] = ContextVar("abandoned", default=None)
+"""Set once the task that awaits this thread's operation has been cancelled."""
 _CHANNEL_OPTIONS: list[tuple[str, Any]] = [
     ("grpc.max_receive_message_length", 64 * 1024 * 1024),
     ("grpc.max_send_message_length", _MAX_MESSAGE_BYTES),
@@ -81,6 +86,27 @@ def _security_from_environment() -> tuple[TLS | None, Credentials | None]:
     if login and ":" not in login:
         raise ValueError("BARNABAS_LOGIN must have the form USER:PASSWORD.")
     return tls, Plain(*login.split(":", 1)) if login else None
+
+
+async def in_thread(
+    operation: Callable[Arguments, Result], *args: Arguments.args, **kwargs: Arguments.kwargs
+) -> Result:
+    """Like asyncio.to_thread, but a cancellation also ends the operation's calls and retries."""
+    abandoned = threading.Event()
+
+    def run() -> Result:
+        _abandoned.set(abandoned)
+        return operation(*args, **kwargs)
+
+    try:
+        return await asyncio.to_thread(run)
+    finally:
+        abandoned.set()
+
+
+def _check_abandoned() -> None:
+    if (abandoned := _abandoned.get()) is not None and abandoned.is_set():
+        raise ClosedError(message="The operation was cancelled")
 
 
 def require_positive(**values: float | None) -> None:
@@ -222,7 +248,7 @@ class Connection:
         identity = ("barnabas-client-id", self.client_id)
         if self._credentials is None:
             return (identity,)
-        with self._authentication_lock:
+        with self._authenticating(gateway):
             if time.monotonic() >= self._renew_at:
                 self._authorization, lifetime = self._credentials._authorization(
                     lambda request: self._send(gateway, _AUTHENTICATE, request, (identity,), "authenticate", None)
@@ -230,6 +256,20 @@ class Connection:
                 self._issued_at = time.monotonic()
                 self._renew_at = self._issued_at + lifetime / 2
             return identity, ("authorization", self._authorization)
+
+    @contextmanager
+    def _authenticating(self, gateway: Gateway) -> Iterator[None]:
+        """Holds the lock, which another call may keep for longer than this one can wait."""
+        while not self._authentication_lock.acquire(timeout=_hedging.MIN_DELAY):
+            _check_abandoned()
+            if (deadline := _deadline.get()) is not None and time.monotonic() >= deadline:
+                raise make_error(
+                    "REQUEST_TIMED_OUT", f"{gateway.address} did not authenticate the client in time", True
+                )
+        try:
+            yield
+        finally:
+            self._authentication_lock.release()
 
     def credentials_due_at(self) -> float:
         """When the headers that `metadata` last returned should be renewed."""
@@ -276,6 +316,7 @@ class Connection:
         try:
             stub = gateway.channel.unary_unary(method.path, type(request).SerializeToString, method.response.FromString)
             while True:
+                _check_abandoned()
                 now = time.monotonic()
                 if not copies or (next_copy_at <= now < began + timeout and self.hedging.hedges(method.name)):
                     next_copy_at = now + self.hedging.delay() * 2 ** len(copies)

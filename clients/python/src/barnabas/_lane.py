@@ -47,6 +47,8 @@ _TICK = 0.1
 # One record can cause these errors for its whole batch.
 _RECORD_ERRORS = {"MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD", "INVALID_TIMESTAMP"}
 
+_WITHDRAWN = make_error("REQUEST_TIMED_OUT", "The caller stopped waiting before the record was acknowledged", True)
+
 _Outcome = RecordMetadata | BarnabasError | None
 _Failures = list[tuple[Sequence[int], BarnabasError]]
 
@@ -68,6 +70,21 @@ class Batch:
         """The indexes of the records whose outcome the program has asked for."""
         self.waiters = 0
         """The callers that wait for the outcome, or have been woken and have not run yet."""
+        self.withdrawn: set[int] = set()
+        """The indexes of the records whose callers have given up."""
+        self.last_error: BarnabasError | None = None
+
+    def is_withdrawn(self) -> bool:
+        return bool(self.withdrawn) and len(self.withdrawn) == len(self.records)
+
+    def begin(self) -> Sequence[int]:
+        """Closes the batch to further records, and returns the indexes of those to send."""
+        self.outcomes = [None] * len(self.records)
+        if not self.withdrawn:
+            return range(len(self.records))
+        for index in self.withdrawn:
+            self.outcomes[index] = _WITHDRAWN
+        return [index for index in range(len(self.records)) if index not in self.withdrawn]
 
     @contextmanager
     def waiting(self) -> Iterator[None]:
@@ -169,8 +186,7 @@ class Lane:
                 and (can_stream or not self._in_flight)
             ):
                 batch = self.batches.popleft()
-                batch.outcomes = [None] * len(batch.records)
-                request = _Request(batch, range(len(batch.records)))
+                request = _Request(batch, batch.begin())
                 if self._accepts_series:
                     request.series = self._free_series.pop() if self._free_series else RequestSeries(id=request.id)
                 self._in_flight.append(request)
@@ -290,6 +306,10 @@ class Lane:
             "REQUEST_TIMED_OUT", "earlier records used up the time, and this one was not sent", True
         )
         while request.indexes:
+            if batch.withdrawn.issuperset(request.indexes):
+                for index in request.indexes:
+                    batch.outcomes[index] = _WITHDRAWN
+                return
             if producer.aborted or time.monotonic() >= batch.deadline:
                 limit = (
                     "before the producer was closed" if producer.aborted else f"within {producer.delivery_timeout:g} s"
@@ -300,7 +320,7 @@ class Lane:
             for failed, error in self._attempt(request):
                 if error.retriable:
                     again += failed
-                    last = error
+                    last = batch.last_error = error
                     request.maybe_written = True
                 elif (
                     error.code in _RECORD_ERRORS

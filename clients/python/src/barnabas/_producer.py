@@ -75,6 +75,14 @@ class Delivery:
                 return
         callback(self)
 
+    async def _wait(self, wait: Wait, timeout: float) -> bool:
+        with self._batch.waiting():
+            return await wait(self._batch.monitor, self.done, timeout)
+
+    def _last_error(self) -> BarnabasError | None:
+        """Why the record is being retried."""
+        return None if self._batch.done else self._batch.last_error
+
     def __await__(self) -> Generator[Any, None, RecordMetadata]:
         if not self._batch.done:
             with self._batch.waiting():
@@ -216,11 +224,33 @@ class ProducerCore:
             self._buffered += size
             return Delivery(batch, len(batch.records) - 1)
 
+    def withdraw(self, topic: str, delivery: Delivery, size: int) -> None:
+        """Keeps a record without a partition from being written, unless an attempt has already been made."""
+        batch, index = delivery._batch, delivery._index
+        if batch.done:
+            return
+        with self.monitor.lock:
+            batch.withdrawn.add(index)
+            batch.observed.add(index)
+            self.monitor.notify()
+            lane = self._lanes.get((topic, None))
+            if lane is None or batch not in lane.batches:
+                return
+            batch.records[index] = record_pb2.Record()
+            batch.size -= size
+            self._buffered -= size
+            if not batch.is_withdrawn():
+                return
+            lane.batches.remove(batch)
+            batch.begin()
+        self.complete(batch)
+
     def flushed(self) -> Callable[[], bool]:
         """Returns a condition that holds once all records sent so far have an outcome."""
         self.connection.check_process()
         with self.monitor.lock:
-            return partial(self._pending.isdisjoint, [] if self.aborted else list(self._pending))
+            batches = [] if self.aborted else list(self._pending)
+        return lambda: all(one not in self._pending or one.is_withdrawn() for one in batches)
 
     async def flush(self, wait: Wait, timeout: float | None) -> None:
         if not await wait(self.monitor, self.flushed(), timeout):
@@ -290,7 +320,9 @@ class ProducerCore:
             batch.records, batch.callbacks, batch.spans = [], [], []
             self._buffered -= batch.size
             self._pending.remove(batch)
-            if any(isinstance(outcome, BarnabasError) for outcome in batch.outcomes):
+            if any(
+                isinstance(one, BarnabasError) and at not in batch.observed for at, one in enumerate(batch.outcomes)
+            ):
                 self._failed.append(batch)
                 self._owner.keep_failed(self)
                 self._retire_failures(keep=1000)

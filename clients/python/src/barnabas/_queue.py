@@ -7,6 +7,7 @@ delivered here again, the running handler keeps it. All state is guarded by the 
 from __future__ import annotations
 
 import itertools
+import math
 import time
 from collections import defaultdict, deque
 from collections.abc import Callable
@@ -18,17 +19,18 @@ from ._connection import Connection, Method, log
 from ._handlers import HandlerNotRunError
 from ._monitor import start_thread
 from ._session import LEAVE_TIMEOUT, Session
-from ._status import check, from_proto
+from ._status import check, from_proto, make_error
 from ._stream import RENEW_AFTER_BYTES, Ended, Stream
 from .admin import GET_METADATA
-from .errors import BarnabasError, Reject
-from .records import Record, decode
+from .errors import BarnabasError, Reject, Retry
+from .records import Filter, Record, decode
 from .v1 import metadata_service_pb2
 from .v1 import share_service_pb2 as shares
 
 _SHARE_CONSUME = Method("ShareService/ShareConsume", shares.ShareConsumeResponse)
 _HEARTBEAT = shares.ShareConsumeRequest(heartbeat=True)
 _DRAIN = shares.ShareConsumeRequest(drain=shares.ShareDrain())
+_NO_CONTROLS = "the cluster does not support filters and rate limits for queues. Upgrade it, or remove those options"
 _MAX_REASON_LENGTH = 1000
 _MAX_ACCEPTS_PER_MESSAGE = 1000
 _ACCEPT_DELAY = 0.002
@@ -64,6 +66,8 @@ class _Job:
     running: bool = False
     outcome: shares.AcknowledgeType | None = None
     reason: str = ""
+    failure_code: str | None = None
+    retry_delay_ms: int | None = None
 
     @property
     def key(self) -> tuple[str, int, int]:
@@ -80,6 +84,7 @@ class QueueSession(Session):
         self._running = 0
         self._link: _Link | None = None
         self._draining_links = 0
+        self._accepts_controls = False
         self._correlation_ids = itertools.count(1)
 
     def _on_failure(self, error: BaseException) -> None:
@@ -205,6 +210,11 @@ class QueueSession(Session):
     def _handle(self, link: _Link, response: shares.ShareConsumeResponse) -> None:
         match response.WhichOneof("response"):
             case "started":
+                self._accepts_controls, settings = response.started.accepts_controls, self._start.settings
+                if not self._accepts_controls and (settings.HasField("filter") or settings.max_records_per_second):
+                    self._on_failure(make_error("UNSUPPORTED_VERSION", _NO_CONTROLS))
+                    self.stop()
+                    return
                 self._backoff.reset()
                 self._link = link
                 link.accepts_more = response.started.accepts_more
@@ -260,15 +270,22 @@ class QueueSession(Session):
             outcome, reason = shares.ACKNOWLEDGE_TYPE_REJECT, str(error)
             log.warning('The handler rejected topic "%s", partition %d, offset %d: %s', *job.key, reason)
         elif error is not None:
-            outcome, reason = shares.ACKNOWLEDGE_TYPE_RELEASE, f"{type(error).__name__}: {error}"
+            outcome = shares.ACKNOWLEDGE_TYPE_RELEASE
+            reason = str(error) if isinstance(error, Retry) else f"{type(error).__name__}: {error}"
             message = 'The handler failed on topic "%s", partition %d, offset %d (delivery %d)'
             log.warning(message, *job.key, job.record.delivery_count, exc_info=error)
+        if isinstance(error, Reject | Retry) and error.failure_code is not None:
+            job.failure_code = _wire_text(str(error.failure_code))
+        if isinstance(error, Retry) and error.delay is not None:
+            job.retry_delay_ms = math.ceil(error.delay * 1000)
+            if not self._accepts_controls:
+                self._connection.warn("The cluster does not support retry delays", "the backoff applies. Upgrade it")
         with self.monitor.lock:
             if isinstance(error, HandlerNotRunError) and self.error is None:  # Every other record would fail too.
                 self._on_failure(error)
                 self.stop()
             job.running, job.outcome = False, outcome
-            job.reason = reason[:_MAX_REASON_LENGTH].encode(errors="replace").decode()
+            job.reason = _wire_text(reason)
             self._running -= 1
             link = job.link
             if outcome == shares.ACKNOWLEDGE_TYPE_ACCEPT and link is not None:
@@ -322,7 +339,13 @@ class QueueSession(Session):
             offsets=sorted(job.record.offset for job in jobs),
             type=first.outcome,
             reason=first.reason,
+            failure_code=first.failure_code,
+            retry_delay_ms=first.retry_delay_ms,
         )
+
+
+def _wire_text(text: str) -> str:
+    return text[:_MAX_REASON_LENGTH].encode(errors="replace").decode()
 
 
 def share_start(
@@ -335,7 +358,13 @@ def share_start(
     lock_duration: float,
     dead_letter_topic: str | None,
     ordered: bool,
+    filter: Filter | None = None,
+    max_records_per_second: float | None = None,
 ) -> shares.ShareStart:
+    if not isinstance(filter, Filter | None):
+        raise TypeError(f"filter must be a barnabas.Filter, not {filter!r}.")
+    if max_records_per_second is not None and not 0.001 <= max_records_per_second < math.inf:
+        raise ValueError(f"max_records_per_second must be at least 0.001, not {max_records_per_second!r}.")
     if not 1 <= concurrency <= 10_000:
         raise ValueError(f"concurrency must be between 1 and 10000, not {concurrency!r}.")
     if max_deliveries < 1 or lock_duration <= 0 or retry_backoff < 0 or max_retry_backoff <= 0:
@@ -347,5 +376,7 @@ def share_start(
         retry_backoff_max_ms=round(max_retry_backoff * 1000),
         dead_letter_topic=f"{topics[0]}.dead" if dead_letter_topic is None else dead_letter_topic,
         order=shares.SHARE_ORDER_KEY if ordered else shares.SHARE_ORDER_NONE,
+        filter=filter._message() if filter and filter != Filter() else None,
+        max_records_per_second=max_records_per_second,
     )
     return shares.ShareStart(group_id=group or topics[0], topics=topics, max_records=concurrency, settings=settings)

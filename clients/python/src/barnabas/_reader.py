@@ -33,6 +33,7 @@ def start_position(start: Start) -> logs.StartPosition:
 
 class Reader(Session):
     group = None
+    _requires_filter = True
 
     def __init__(self, connection: Connection, request: logs.ConsumeRequest) -> None:
         super().__init__(connection, f'read topic "{request.topic}"')
@@ -114,6 +115,9 @@ class Reader(Session):
         limit = WARN_AFTER if isinstance(error, NotFoundError) else _BOUNDED_READ_TIMEOUT
         return self._request.stop_at_end and time.monotonic() - self._failing_since >= limit
 
+    def _keeps_reading(self) -> bool:
+        return not self.stopping
+
     def _read(self) -> None:
         request = self._request
         if self._positions:
@@ -122,7 +126,7 @@ class Reader(Session):
                 request.positions.partitions.add(partition=partition, offset=offset)
         stream = Stream(self._connection, _CONSUME, request, self._backoff, None)
         try:
-            while not self.stopping:
+            while self._keeps_reading():
                 if (response := stream.receive()) is not None:
                     self._handle(response)
         except Ended:
@@ -134,7 +138,7 @@ class Reader(Session):
 
     def _handle(self, response: logs.ConsumeResponse) -> None:
         self._backoff.reset()
-        if response.records and self._request.HasField("filter") and not response.filtered:
+        if response.records and self._requires_filter and self._request.HasField("filter") and not response.filtered:
             raise unfiltered_error()
         if response.HasField("positions"):
             self._request.positions.topic_id = response.positions.topic_id

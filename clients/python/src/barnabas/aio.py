@@ -16,12 +16,12 @@ from typing import Generic, Literal, TypeAlias, TypeVar
 
 from . import _conditional, _tracing, admin, serde
 from ._base import BATCH_BYTES, BUFFER_BYTES, ClientBase, Collector, ConsumerBase, TaskBase
+from ._connection import in_thread
 from ._cursors import AsyncCursor
 from ._handlers import finish_async, require_function
 from ._monitor import Monitor
 from ._producer import Delivery, ProducerCore, prepare
 from ._queue import Done, QueueSession, share_start
-from ._requests import PendingRequest, reply_for
 from ._scheduler import Scheduler
 from ._session import topic_list
 from ._transform import Encoded, Outputs, encode_outputs
@@ -100,7 +100,7 @@ class Producer:
         expected_keys: Mapping[str, int] | Mapping[bytes, int] | None = None,
     ) -> list[RecordMetadata]:
         """Writes records atomically if all conditions hold. See barnabas.Producer.append."""
-        return await asyncio.to_thread(
+        return await in_thread(
             _conditional.append, self._core, records, expected_last_offset, expected_end_offset, expected_keys
         )
 
@@ -189,7 +189,7 @@ class Consumer(ConsumerBase):
 
     async def seek(self, partition: TopicPartition, to: Start) -> None:
         """Continues an assigned partition at an offset, a datetime, "earliest" or "latest"."""
-        await asyncio.to_thread(self._seek, partition, to)
+        await in_thread(self._seek, partition, to)
 
     async def close(self, timeout: float = 10) -> None:
         """Commits what was processed and leaves the group. First waits for a loop in another task to end."""
@@ -289,11 +289,11 @@ class Serde(Generic[T]):
 
     async def encode(self, value: T) -> bytes:
         inner = self._inner
-        return await asyncio.to_thread(inner.encode, value) if inner._must_register(value) else inner.encode(value)
+        return await in_thread(inner.encode, value) if inner._must_register(value) else inner.encode(value)
 
     async def decode(self, record: Record) -> T:
         inner = self._inner
-        return await asyncio.to_thread(inner.decode, record) if inner._must_fetch(record) else inner.decode(record)
+        return await in_thread(inner.decode, record) if inner._must_fetch(record) else inner.decode(record)
 
 
 class Admin:
@@ -312,7 +312,7 @@ class Admin:
         exist_ok: bool = False,
         timeout: float = 30,
     ) -> None:
-        await asyncio.to_thread(
+        await in_thread(
             self._inner.create_topic,
             name,
             partitions,
@@ -323,16 +323,16 @@ class Admin:
         )
 
     async def delete_topic(self, name: str, *, missing_ok: bool = False, timeout: float = 30) -> None:
-        await asyncio.to_thread(self._inner.delete_topic, name, missing_ok=missing_ok, timeout=timeout)
+        await in_thread(self._inner.delete_topic, name, missing_ok=missing_ok, timeout=timeout)
 
     async def list_topics(self, *, timeout: float = 30) -> list[str]:
-        return await asyncio.to_thread(self._inner.list_topics, timeout=timeout)
+        return await in_thread(self._inner.list_topics, timeout=timeout)
 
     async def describe_topic(self, name: str, *, timeout: float = 30) -> admin.TopicDescription:
-        return await asyncio.to_thread(self._inner.describe_topic, name, timeout=timeout)
+        return await in_thread(self._inner.describe_topic, name, timeout=timeout)
 
     async def group_lag(self, group: str, *, timeout: float = 30) -> admin.GroupLag:
-        return await asyncio.to_thread(self._inner.group_lag, group, timeout=timeout)
+        return await in_thread(self._inner.group_lag, group, timeout=timeout)
 
 
 class Client(ClientBase):
@@ -420,13 +420,14 @@ class Client(ClientBase):
         lock_duration: float = 30,
         dead_letter_topic: str | None = None,
         ordered: bool = True,
+        filter: Filter | None = None,
+        max_records_per_second: float | None = None,
     ) -> Task:
         """Starts a queue worker whose handlers are tasks of the running loop. See barnabas.Client.work."""
         require_function(handler, blocking=False)
 
         async def handle(record: Record) -> None:
-            if reply := reply_for(self._connection, record, await finish_async(handler(record))):
-                await self._sender.send_and_wait(reply.topic, reply.value, headers=reply.headers)
+            await self._reply(record, await finish_async(handler(record)), session)
 
         start = share_start(
             topic_list(topics),
@@ -438,23 +439,27 @@ class Client(ClientBase):
             lock_duration,
             dead_letter_topic,
             ordered,
+            filter,
+            max_records_per_second,
         )
         session = QueueSession(self._connection, start, _HandlerTasks(handle, start.group_id).dispatch)
         self._start(session)
         return self._adopt(Task(session, self._on_sigterm))
 
     async def request(
-        self, topic: str, value: Data, *, key: Data = None, headers: Headers | None = None, timeout: float = 30
+        self,
+        topic: str,
+        value: Data,
+        *,
+        key: Data = None,
+        headers: Headers | None = None,
+        timeout: float = 30,
+        require_worker: bool = False,
+        group: str | None = None,
     ) -> Record:
         """Sends a record to a queue, and returns its handler's reply. See barnabas.Client.request."""
-        replies, pending = self._replies_of(topic), PendingRequest(topic, timeout)
-        if not replies.is_ready():
-            await asyncio.to_thread(lambda: replies.prepare(pending.time_left()))
-        with replies.expecting(pending, headers) as all_headers:
-            delivery = await self._sender.send(topic, value, key=key, headers=all_headers)
-            delivery.add_done_callback(pending.on_sent)
-            await pending.monitor.wait_async(pending.is_settled, pending.time_left())
-        return pending.result()
+        worker_group = (group or topic) if require_worker else None
+        return await self._request(topic, value, key, headers, timeout, worker_group)
 
     async def ping(self, timeout: float = 3) -> None:
         """For readiness probes: raises unless the cluster is ready for this client. See barnabas.Client.ping."""
@@ -465,7 +470,7 @@ class Client(ClientBase):
     ) -> AsyncIterator[Record]:
         """Iterates over the committed records of one key. See barnabas.Client.history."""
         pages = _conditional.history_pages(self._connection, topic, key, start, partition, timeout)
-        while (page := await asyncio.to_thread(lambda: next(pages, None))) is not None:
+        while (page := await in_thread(lambda: next(pages, None))) is not None:
             for record in page:
                 yield record
 
@@ -506,8 +511,3 @@ class Client(ClientBase):
 
     async def __aexit__(self, *_: object) -> None:
         await self._close(None)
-
-    @cached_property
-    def _sender(self) -> Producer:
-        """Sends requests and replies."""
-        return self.producer()

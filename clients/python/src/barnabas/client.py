@@ -27,7 +27,6 @@ from ._handlers import finish, require_blocking, require_function
 from ._monitor import start_thread
 from ._producer import Delivery, ProducerCore, prepare
 from ._queue import Done, QueueSession, share_start
-from ._requests import PendingRequest, reply_for
 from ._scheduler import Scheduler
 from ._session import topic_list
 from ._transform import Outputs, apply
@@ -387,10 +386,13 @@ class Client(ClientBase):
         lock_duration: float = 30,
         dead_letter_topic: str | None = None,
         ordered: bool = True,
+        filter: Filter | None = None,
+        max_records_per_second: float | None = None,
     ) -> Task:
         """Starts a queue worker. A record is accepted when the handler returns, and retried when it raises.
 
-        If the record is a `request` and the handler returns bytes or str, that value is the reply.
+        If the record is a `request` and the handler returns bytes or str, that value is the reply. The record is
+        accepted even if the reply cannot be sent. Raise `Retry` to choose the delay of a retry.
 
         The settings from `max_deliveries` on apply to the whole group. The worker that starts last sets them.
 
@@ -403,6 +405,8 @@ class Client(ClientBase):
             lock_duration: Seconds after which the records of a dead worker go to others. A live one renews its locks.
             dead_letter_topic: Default: the first topic's name plus ".dead". With "", failed records are dropped.
             ordered: Process records with the same key one at a time, in order.
+            filter: The group receives only matching records, and counts the others as finished.
+            max_records_per_second: Limits the deliveries to all of the group's workers together.
         """
         require_function(handler, blocking=True)
         start = share_start(
@@ -415,29 +419,42 @@ class Client(ClientBase):
             lock_duration,
             dead_letter_topic,
             ordered,
+            filter,
+            max_records_per_second,
         )
 
         def handle(record: Record) -> None:
-            if reply := reply_for(self._connection, record, finish(handler(record))):
-                self._sender.send(reply.topic, reply.value, headers=reply.headers).result()
+            if (result := finish(handler(record))) is not None:
+                run_blocking(self._reply(record, result, session))
 
         session = QueueSession(self._connection, start, _HandlerThreads(handle, start.group_id).dispatch)
         self._start(session)
         return self._adopt(Task(session, self._on_sigterm))
 
     def request(
-        self, topic: str, value: Data, *, key: Data = None, headers: Headers | None = None, timeout: float = 30
+        self,
+        topic: str,
+        value: Data,
+        *,
+        key: Data = None,
+        headers: Headers | None = None,
+        timeout: float = 30,
+        require_worker: bool = False,
+        group: str | None = None,
     ) -> Record:
         """Sends a record to a queue, and returns its handler's reply.
 
-        After the timeout, it raises UnavailableError, and the request is no longer delivered to a worker.
+        Raises RequestFailedError if the request is rejected or reaches the delivery limit. After the timeout, it
+        raises UnavailableError, and the request is no longer delivered to a worker.
+
+        Args:
+            timeout: Seconds for the whole call, including sending the request.
+            require_worker: Fail with the failure code NO_WORKER, without sending, if no worker is connected. The
+                answer may be a second old. Requires DESCRIBE on the group.
+            group: The share group for `require_worker`. Default: the topic's name.
         """
-        replies, pending = self._replies_of(topic), PendingRequest(topic, timeout)
-        replies.prepare(timeout)
-        with replies.expecting(pending, headers) as all_headers:
-            self._sender.send(topic, value, key=key, headers=all_headers).add_done_callback(pending.on_sent)
-            pending.monitor.wait(pending.is_settled, pending.time_left())
-        return pending.result()
+        worker_group = (group or topic) if require_worker else None
+        return run_blocking(self._request(topic, value, key, headers, timeout, worker_group))
 
     def ping(self, timeout: float = 3) -> None:
         """For readiness probes: returns if a gateway accepts the client's credentials and reports a running broker.
@@ -494,11 +511,6 @@ class Client(ClientBase):
 
     def _at_exit(self) -> None:
         run_blocking(self._close(None))
-
-    @cached_property
-    def _sender(self) -> Producer:
-        """Sends requests and replies."""
-        return self.producer()
 
     def _adopt(self, child: Child) -> Child:
         self._register_exit_handler()

@@ -2,6 +2,13 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from .records import Record
+
+_MAX_RETRY_DELAY = 7 * 86_400
+
 
 class BarnabasError(Exception):
     """A failed operation. Act on the class or on `code`, never on the text."""
@@ -71,6 +78,17 @@ class UnavailableError(BarnabasError):
     """A transient failure lasted longer than the timeout. A write may or may not have been applied."""
 
 
+class RequestFailedError(BarnabasError):
+    """A request has failed, and will not be delivered again. Its `code` is "REQUEST_FAILED"."""
+
+    failure_code: str
+    """The handler's own code, or REJECTED, DELIVERY_LIMIT_REACHED, REPLY_NOT_SENT or NO_WORKER."""
+    failure_message: str
+    """The handler's message, or a description of the failure."""
+    reply: Record | None
+    """The reply that reported the failure. None with NO_WORKER."""
+
+
 class ClosedError(BarnabasError):
     """The client, producer or consumer has been closed."""
 
@@ -79,4 +97,30 @@ class ClosedError(BarnabasError):
 
 
 class Reject(Exception):
-    """Raise this in a queue handler to send the record to the dead letter topic without retries."""
+    """Raise this in a queue handler to send the record to the dead letter topic without retries.
+
+    The caller of a request receives the message, and `code` as its `failure_code`.
+    """
+
+    failure_code: str | None = None
+
+    def __init__(self, *args: object, code: str | None = None) -> None:
+        super().__init__(*args)
+        self.failure_code = code
+
+
+class Retry(Exception):
+    """Raise this in a queue handler to have the record redelivered after `delay` seconds, at most 7 days.
+
+    The delivery counts as an attempt. After the last one, the caller of a request receives the message and `code`.
+    """
+
+    failure_code: str | None = None
+    delay: float | None = None
+
+    def __init__(self, *args: object, delay: float | None = None, code: str | None = None) -> None:
+        if delay is not None and not 0 <= delay <= _MAX_RETRY_DELAY:
+            raise ValueError(f"delay must be between 0 and {_MAX_RETRY_DELAY} seconds, not {delay!r}.")
+        super().__init__(*args)
+        self.delay = delay
+        self.failure_code = code
