@@ -59,7 +59,7 @@ type Client struct {
 	// graces has the time that each running session may take to stop.
 	graces   map[*time.Duration]struct{}
 	warnedAt map[string]time.Time
-	replies  map[string]replies // by queue
+	replies  map[string]*replyReader // by queue
 }
 
 type gateway struct {
@@ -76,7 +76,7 @@ func Connect(addresses string, options ...Option) (*Client, error) {
 		producers:      map[*Producer]struct{}{},
 		graces:         map[*time.Duration]struct{}{},
 		warnedAt:       map[string]time.Time{},
-		replies:        map[string]replies{},
+		replies:        map[string]*replyReader{},
 	}
 	if err := c.apply(options); err != nil {
 		return nil, err

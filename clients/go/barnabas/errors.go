@@ -32,6 +32,8 @@ var (
 	ErrTooLarge = errors.New("barnabas: record too large")
 	// ErrUnavailable means that a transient failure outlasted the timeout. A write may or may not have been applied.
 	ErrUnavailable = errors.New("barnabas: unavailable")
+	// ErrRequestFailed means that a request has failed and will not be delivered again. See [RequestFailedError].
+	ErrRequestFailed = errors.New("barnabas: request failed")
 	// ErrClosed means that the client or the producer has been closed.
 	ErrClosed = errors.New("barnabas: closed")
 )
@@ -58,6 +60,8 @@ func (e *Error) Is(target error) bool {
 		return target == ErrNotFound
 	case "APPEND_CONFLICT":
 		return target == ErrConflict
+	case "REQUEST_FAILED":
+		return target == ErrRequestFailed
 	case "TOPIC_ALREADY_EXISTS":
 		return target == ErrAlreadyExists
 	case "MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE":

@@ -51,6 +51,8 @@ type Producer struct {
 	abort        context.CancelFunc
 	closeTimeout time.Duration // for Client.Close
 	series       seriesPool
+	// For requests and replies: Flush reports no failures, and Client.Close does not wait for requests.
+	forgetsFailures, isUnflushed bool
 
 	mu       sync.Mutex
 	lanes    map[destination]*lane // An entry exists while its goroutine runs.
@@ -78,6 +80,10 @@ type batch struct {
 	// precedes is set once a call that added a record may have returned, so that later records must follow the batch.
 	// Until then, all of its callers are blocked in SendSync, and any other call is concurrent with theirs.
 	precedes atomic.Bool
+	// The producer's lock guards these.
+	withdrawn   int    // the records whose callers gave up after the batch had left the queue
+	stopRetries func() // set while unary calls deliver the batch
+	lastError   error
 }
 
 // RecordMetadata says where a record was written.
@@ -91,6 +97,7 @@ type RecordMetadata struct {
 type Delivery struct {
 	batch    *batch
 	record   *pb.Record
+	size     int
 	metadata RecordMetadata
 	span     trace.Span
 	err      error
@@ -151,18 +158,22 @@ func (c *Client) NewProducer(config ProducerConfig) (*Producer, error) {
 	if config.Compression.isSet() && !slices.Contains([]Compression{Gzip, Snappy, LZ4, Zstd}, config.Compression) {
 		return nil, invalid("ProducerConfig.Compression must be none, gzip, snappy, lz4 or zstd, not %q", config.Compression)
 	}
-	wait := max(closeTimeout, config.DeliveryTimeout+time.Second)
-	config.BatchBytes = cmp.Or(config.BatchBytes, maxBatchBytes)
-	config.BufferBytes = cmp.Or(config.BufferBytes, 32<<20)
-	config.DeliveryTimeout = cmp.Or(config.DeliveryTimeout, 2*time.Minute)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.producers == nil {
 		return nil, ErrClosed
 	}
+	return c.newProducer(config), nil
+}
+
+func (c *Client) newProducer(config ProducerConfig) *Producer {
+	wait := max(closeTimeout, config.DeliveryTimeout+time.Second)
+	config.BatchBytes = cmp.Or(config.BatchBytes, maxBatchBytes)
+	config.BufferBytes = cmp.Or(config.BufferBytes, 32<<20)
+	config.DeliveryTimeout = cmp.Or(config.DeliveryTimeout, 2*time.Minute)
 	p := &Producer{client: c, config: config, closeTimeout: wait, lanes: map[destination]*lane{}, pending: map[*batch]struct{}{}}
 	p.ctx, p.abort = context.WithCancel(context.Background())
-	return p, nil
+	return p
 }
 
 // Send queues a copy of the message. It blocks only while the buffer is full; ctx limits that wait and supplies the
@@ -206,7 +217,7 @@ func (p *Producer) enqueue(ctx context.Context, message *Message) *Delivery {
 		p.lanes[to] = l
 		go l.run()
 	}
-	delivery := &Delivery{record: record, span: span}
+	delivery := &Delivery{record: record, size: size, span: span}
 	l.add(delivery, size)
 	p.buffered += size
 	return delivery
@@ -261,7 +272,7 @@ func (p *Producer) register() bool {
 	c := p.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.producers != nil {
+	if c.producers != nil && !p.isUnflushed {
 		c.producers[p] = struct{}{}
 	}
 	return c.producers != nil
@@ -277,6 +288,9 @@ func (p *Producer) unregisterIfIdle() {
 }
 
 func (p *Producer) noteFailure(delivery *Delivery) {
+	if p.forgetsFailures {
+		return
+	}
 	if len(p.failed) < maxKeptFailures {
 		p.failed = append(p.failed, delivery)
 	} else {
@@ -290,6 +304,10 @@ func producing(to destination) string { return fmt.Sprintf("produce to topic %q"
 func (p *Producer) complete(b *batch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.completeLocked(b)
+}
+
+func (p *Producer) completeLocked(b *batch) {
 	for _, delivery := range b.deliveries {
 		endSend(delivery.span, delivery.metadata, delivery.err)
 		delivery.record, delivery.span = nil, nil
@@ -303,4 +321,45 @@ func (p *Producer) complete(b *batch) {
 	p.unregisterIfIdle()
 	close(b.done)
 	p.space.notify()
+}
+
+// errWithdrawn ends the retries of a batch whose callers have all given up.
+var errWithdrawn = transient("REQUEST_TIMED_OUT", "the caller stopped waiting before the record was acknowledged")
+
+// withdraw keeps a record from being written, unless an attempt has already been made. Do not use d afterwards.
+func (p *Producer) withdraw(d *Delivery) {
+	b := d.batch
+	if isClosed(b.done) {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at := slices.Index(b.lane.queued, b)
+	if at < 0 {
+		if b.withdrawn++; b.withdrawn == len(b.deliveries) && b.stopRetries != nil {
+			b.stopRetries()
+		}
+		return
+	}
+	endSpan(d.span, errWithdrawn)
+	b.deliveries = slices.DeleteFunc(b.deliveries, func(other *Delivery) bool { return other == d })
+	b.size -= d.size
+	b.headers -= len(d.record.Headers)
+	p.buffered -= d.size
+	p.space.notify()
+	if len(b.deliveries) == 0 {
+		b.lane.queued = slices.Delete(b.lane.queued, at, at+1)
+		p.completeLocked(b)
+	}
+}
+
+// lastError returns the reason why the record is being retried, if it is.
+func (d *Delivery) lastError() error {
+	if isClosed(d.batch.done) {
+		return nil
+	}
+	p := d.batch.lane.producer
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return d.batch.lastError
 }

@@ -165,6 +165,13 @@ func (l *lane) sendUnary(b *batch, now time.Time) {
 func (l *lane) deliver(b *batch, request *produceRequest) {
 	ctx, cancel := context.WithDeadline(l.producer.ctx, b.deadline)
 	defer cancel()
+	ctx, withdraw := context.WithCancelCause(ctx)
+	defer withdraw(nil)
+	l.producer.mu.Lock()
+	if b.stopRetries = func() { withdraw(errWithdrawn) }; b.withdrawn == len(b.deliveries) {
+		b.stopRetries()
+	}
+	l.producer.mu.Unlock()
 	l.producer.deliver(ctx, request)
 	l.producer.series.end(request)
 }

@@ -4,6 +4,7 @@ package barnabas
 
 import (
 	"context"
+	"errors"
 
 	pb "barnabas.example/client/barnabas/v1"
 )
@@ -89,10 +90,18 @@ func (p *Producer) deliver(ctx context.Context, r *produceRequest) {
 			p.checkCompression(response)
 			r.apply(response, onFailure)
 		}
-		r.deliveries = again
+		if r.deliveries = again; len(again) > 0 {
+			p.mu.Lock()
+			again[0].batch.lastError = r.lastError
+			p.mu.Unlock()
+		}
 		return r.lastError
 	})
-	if err != nil {
+	if err != nil && errors.Is(context.Cause(ctx), errWithdrawn) {
+		for _, delivery := range r.deliveries {
+			delivery.err = errWithdrawn
+		}
+	} else if err != nil {
 		p.fail(what, r.deliveries, err)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"io"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -46,14 +45,14 @@ type QueueConfig struct {
 	DropFailed bool
 	// Unordered lets records with the same key be processed at the same time.
 	Unordered bool
+	// Filter makes the group receive only matching records. It counts the others as finished.
+	Filter *Filter
+	// MaxRecordsPerSecond limits the deliveries to all of the group's workers together. Default: no limit.
+	MaxRecordsPerSecond float64
 }
 
-type rejection struct{ error }
-
-func (r rejection) Unwrap() error { return r.error }
-
-// Reject wraps a handler's error so that the record goes to the dead letter topic without retries.
-func Reject(err error) error { return rejection{cmp.Or(err, errors.New("rejected"))} }
+var errNoControls = final("UNSUPPORTED_VERSION",
+	"the cluster does not support filters and rate limits for queues; upgrade it, or remove Filter and MaxRecordsPerSecond")
 
 // Work runs the handler for the records of a queue. A record is accepted when the handler returns nil, and retried
 // when it returns an error or panics. Its lock is renewed for as long as the handler runs.
@@ -75,12 +74,15 @@ func (c *Client) Work(ctx context.Context, config QueueConfig, handler func(cont
 	ctx, cancel := c.withGrace(stop, grace)
 	defer cancel()
 	w := &worker{
-		client: c, start: start, handler: handler, stop: stop, ctx: ctx,
+		client: c, start: start, handler: handler, stop: stop, halt: halt, ctx: ctx,
 		what: fmt.Sprintf("process queue %q", config.Topics[0]), jobs: map[RecordMetadata]*job{},
 	}
 	w.pauses = backoff{client: c, what: w.what}
 	err = w.run()
 	halt()
+	w.mu.Lock()
+	err = cmp.Or(w.failure, err)
+	w.mu.Unlock()
 	finished := make(chan struct{})
 	go func() {
 		w.background.Wait()
@@ -117,6 +119,14 @@ func (q QueueConfig) start() (*pb.ShareStart, error) {
 	if !q.DropFailed {
 		settings.DeadLetterTopic = cmp.Or(q.DeadLetterTopic, q.Topics[0]+".dead")
 	}
+	if q.Filter != nil {
+		settings.Filter = q.Filter.message()
+	}
+	if rate := q.MaxRecordsPerSecond; rate >= 0.001 {
+		settings.MaxRecordsPerSecond = &rate
+	} else if rate != 0 {
+		return nil, invalid("QueueConfig.MaxRecordsPerSecond must be 0 or at least 0.001, not %v", rate)
+	}
 	if q.Unordered {
 		settings.Order = pb.ShareOrder_SHARE_ORDER_NONE
 	}
@@ -128,16 +138,19 @@ type worker struct {
 	what       string
 	start      *pb.ShareStart
 	handler    func(context.Context, *Record) error
-	stop, ctx  context.Context // stop ends the intake, ctx everything
+	stop, ctx  context.Context    // stop ends the intake, ctx everything
+	halt       context.CancelFunc // ends stop
 	pauses     backoff
 	background sync.WaitGroup // handlers, and streams that are being renewed
 
-	mu           sync.Mutex
-	jobs         map[RecordMetadata]*job
-	waiting      []*job
-	running      int32
-	link         *link
-	lastMemberID *string
+	mu              sync.Mutex
+	jobs            map[RecordMetadata]*job
+	waiting         []*job
+	running         int32
+	link            *link
+	lastMemberID    *string
+	acceptsControls bool
+	failure         error
 }
 
 // A link is one ShareConsume stream. There are two while one is being renewed.
@@ -154,12 +167,14 @@ type link struct {
 }
 
 type job struct {
-	key     RecordMetadata
-	record  *Record
-	link    *link // nil after its stream has broken
-	running bool
-	outcome pb.AcknowledgeType
-	reason  string
+	key          RecordMetadata
+	record       *Record
+	link         *link // nil after its stream has broken
+	running      bool
+	outcome      pb.AcknowledgeType
+	reason       string
+	failureCode  *string
+	retryDelayMs *int64
 }
 
 const (
@@ -319,6 +334,12 @@ func (w *worker) renewLocks(l *link) {
 func (w *worker) handle(l *link, response *pb.ShareConsumeResponse) {
 	switch r := response.GetResponse().(type) {
 	case *pb.ShareConsumeResponse_Started:
+		w.acceptsControls = r.Started.GetAcceptsControls()
+		if s := w.start.Settings; !w.acceptsControls && (s.Filter != nil || s.MaxRecordsPerSecond != nil) {
+			w.failure = errNoControls
+			w.halt()
+			return
+		}
 		w.pauses.reset()
 		l.acceptsMore = r.Started.GetAcceptsMore()
 		w.link, w.lastMemberID = l, &r.Started.MemberId
@@ -412,7 +433,15 @@ func (w *worker) runHandler(j *job) {
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		j.running, j.outcome, j.reason = false, outcome, strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "?")
+		j.running, j.outcome, j.reason = false, outcome, wireText(reason)
+		if coded := (codedFailure{}); errors.As(err, &coded) {
+			j.failureCode = ptr(wireText(coded.code))
+		}
+		if retry := (delayedRetry{}); outcome == pb.AcknowledgeType_ACKNOWLEDGE_TYPE_RELEASE && errors.As(err, &retry) {
+			if j.retryDelayMs = ptr((retry.delay + time.Millisecond - 1).Milliseconds()); !w.acceptsControls {
+				w.client.warn("the group's backoff applies", errors.New("the cluster does not support retry delays; upgrade it"))
+			}
+		}
 		w.running--
 		if outcome == accept && j.link != nil {
 			w.acceptSoon(j, handlerTime)

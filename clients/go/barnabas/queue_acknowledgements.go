@@ -31,7 +31,7 @@ func (l *link) request(jobs []*job) *pb.ShareAcknowledge {
 	first := jobs[0]
 	return &pb.ShareAcknowledge{
 		CorrelationId: l.correlationID, Topic: first.key.Topic, Partition: first.key.Partition, Offsets: offsets,
-		Type: first.outcome, Reason: first.reason,
+		Type: first.outcome, Reason: first.reason, FailureCode: first.failureCode, RetryDelayMs: first.retryDelayMs,
 	}
 }
 

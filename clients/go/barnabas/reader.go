@@ -91,6 +91,8 @@ type reader struct {
 	positions    map[int32]int64
 	failingSince time.Time
 	isUntraced   bool
+	// headerPrefix replaces the filter. An older server ignores it.
+	headerPrefix *pb.Header
 }
 
 func (r *reader) run(ctx context.Context, yield func(*Record, error) bool) {
@@ -138,6 +140,9 @@ func (r *reader) request() *pb.ConsumeRequest {
 		Topic: r.config.Topic, Partitions: r.config.Partitions, Start: r.start.position,
 		StopAtEnd: r.config.StopAtEnd, IsolationLevel: isolation(r.config.ReadUncommitted),
 		Filter: r.config.Filter.message(), MaxRecordBytes: ptr[int32](maxReceivedRecordBytes),
+	}
+	if r.headerPrefix != nil {
+		request.Filter = &pb.RecordFilter{HeaderPrefix: r.headerPrefix}
 	}
 	if r.reported != nil || len(r.positions) > 0 {
 		request.Positions = &pb.ConsumePositions{TopicId: r.reported.GetTopicId(), DefaultStart: r.reported.GetDefaultStart()}

@@ -1,4 +1,4 @@
-// Request and reply over a queue. All requesters read the topic QUEUE.replies, and match replies by correlation id.
+// Both ends of a request: the caller's call, and the worker's reply (docs/protocols/calls.md).
 
 package barnabas
 
@@ -9,40 +9,109 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync"
+	"strings"
 	"time"
-
-	pb "barnabas.example/client/barnabas/v1"
 )
 
 const (
 	replyToHeader        = "barnabas.reply.to"
 	correlationIDHeader  = "barnabas.correlation.id"
+	acceptsFailureHeader = "barnabas.reply.failures"
+	failureCodeHeader    = "barnabas.failure.code"
+	failureMessageHeader = "barnabas.failure.message"
 	expiresAtHeader      = "barnabas.expires.at.ms"
 	replyTimeout         = 30 * time.Second
-	clockRefreshInterval = 10 * time.Minute
+	replyCheckInterval   = 5 * time.Second
 )
 
-// Serve is [Client.Work] with a handler that replies to [Client.Request]. A record is accepted once its reply is
-// written. No reply is sent for a nil result, or for a record that is not a request.
+// RequestFailedError reports a request that has failed and will not be delivered again. It wraps an [Error] with the
+// code REQUEST_FAILED, and so matches [ErrRequestFailed].
+type RequestFailedError struct {
+	// FailureCode is the handler's own code (see [WithFailureCode]), or REJECTED, DELIVERY_LIMIT_REACHED,
+	// REPLY_NOT_SENT or NO_WORKER.
+	FailureCode string
+	// FailureMessage is the text of the handler's error, or a description of the failure.
+	FailureMessage string
+	// Reply is the reply that reported the failure. It is nil with NO_WORKER.
+	Reply *Record
+}
+
+func (e *RequestFailedError) Error() string { return e.Unwrap().Error() }
+
+// Unwrap returns the failure as an [Error].
+func (e *RequestFailedError) Unwrap() error {
+	return final("REQUEST_FAILED", "the request failed with %s: %s", e.FailureCode, e.FailureMessage)
+}
+
+// RequestConfig configures [Client.RequestWith].
+type RequestConfig struct {
+	// RequireWorker fails the request with the failure code NO_WORKER, without sending it, if no worker is connected.
+	// The answer may be a second old. It requires DESCRIBE on the group.
+	RequireWorker bool
+	// Group is the share group for RequireWorker. It defaults to the name of the topic.
+	Group string
+}
+
+// Serve is [Client.Work] with a handler that replies to [Client.Request]. No reply is sent for a nil result, or for a
+// record that is not a request. A record is accepted once its reply is written or has failed.
 func (c *Client) Serve(ctx context.Context, config QueueConfig, handler func(context.Context, *Record) ([]byte, error)) error {
 	producer, err := c.NewProducer(ProducerConfig{})
 	if err != nil {
 		return err
 	}
+	producer.forgetsFailures = true
+	isStopping := func() bool { return ctx.Err() != nil || c.stopping.Err() != nil }
 	return c.Work(ctx, config, func(ctx context.Context, request *Record) error {
-		topic, id := request.Header(replyToHeader), request.Header(correlationIDHeader)
+		reply := Message{Topic: string(request.Header(replyToHeader)), Headers: []Header{{correlationIDHeader, request.Header(correlationIDHeader)}}}
+		acceptsFailure := request.Header(acceptsFailureHeader) != nil
 		value, err := handler(ctx, request)
-		if err == nil && value != nil && topic != nil {
-			_, err = producer.SendSync(ctx, Message{Topic: string(topic), Value: value, Headers: []Header{{correlationIDHeader, id}}})
+		if err != nil || value == nil || reply.Topic == "" {
+			return err
 		}
-		return err
+		reply.Value = value
+		if err = producer.sendReply(ctx, reply, isStopping); err == nil {
+			return nil
+		}
+		c.warn(fmt.Sprintf("cannot reply to a request of queue %q", request.Topic), err)
+		// After a timeout the reply may have been written, and another record would fare no better.
+		if acceptsFailure && !isRetriable(err) && ctx.Err() == nil {
+			reply.Value = nil
+			reply.Headers = append(reply.Headers, Header{failureCodeHeader, []byte("REPLY_NOT_SENT")}, Header{failureMessageHeader, []byte(wireText(err.Error()))})
+			_ = producer.sendReply(ctx, reply, isStopping) // The warning above has the cause.
+		}
+		return nil
 	})
 }
 
+func (p *Producer) sendReply(ctx context.Context, reply Message, isStopping func() bool) error {
+	delivery := p.enqueue(ctx, &reply)
+	for {
+		limited, cancel := context.WithTimeout(ctx, replyCheckInterval)
+		_, err := delivery.Wait(limited)
+		cancel()
+		if isClosed(delivery.Done()) {
+			return delivery.err
+		}
+		// A caller creates its reply topic before it sends, so one that stays unknown has no reader.
+		if last := delivery.lastError(); errors.Is(last, ErrNotFound) {
+			p.withdraw(delivery)
+			return last
+		}
+		if ctx.Err() != nil || isStopping() {
+			return transient("REQUEST_TIMED_OUT", "the worker is stopping, and the reply is still unsent: %v", err)
+		}
+	}
+}
+
 // Request sends a message to a queue and returns its handler's reply. It waits until ctx ends, or for 30 seconds if
-// ctx has no deadline. After the deadline it fails with [ErrUnavailable], and the request is no longer delivered.
+// ctx has no deadline. After the deadline it fails with [ErrUnavailable], and the request is no longer delivered. If
+// the request is rejected or reaches the delivery limit, it fails with a [RequestFailedError].
 func (c *Client) Request(ctx context.Context, message Message) (*Record, error) {
+	return c.RequestWith(ctx, RequestConfig{}, message)
+}
+
+// RequestWith is [Client.Request] with options.
+func (c *Client) RequestWith(ctx context.Context, config RequestConfig, message Message) (*Record, error) {
 	if message.Topic == "" {
 		return nil, invalid("a message needs a Topic")
 	}
@@ -52,126 +121,91 @@ func (c *Client) Request(ctx context.Context, message Message) (*Record, error) 
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	r, err := c.repliesOf(ctx, message.Topic)
+	reply, err := c.call(ctx, deadline, config, message)
+	if err != nil {
+		return nil, cannot(fmt.Sprintf("get a reply from queue %q", message.Topic), err)
+	}
+	return reply, nil
+}
+
+func (c *Client) call(ctx context.Context, deadline time.Time, config RequestConfig, message Message) (*Record, error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	call := &pendingCall{reply: make(chan *Record, 1), fail: fail}
+	r, id, err := c.expect(message.Topic, call)
 	if err != nil {
 		return nil, err
 	}
-	id, reply := newID(), make(chan *Record, 1)
-	r.waiting.Store(id, reply)
-	defer r.waiting.Delete(id)
-	message.Headers = append(slices.DeleteFunc(slices.Clone(message.Headers), isRequestHeader),
-		Header{expiresAtHeader, strconv.AppendInt(nil, deadline.Add(r.clockOffset).UnixMilli(), 10)},
+	defer r.forget(id)
+	if config.RequireWorker {
+		if err := r.requireWorker(ctx, cmp.Or(config.Group, message.Topic)); err != nil {
+			return nil, err
+		}
+	}
+	if _ = await(ctx, r.positioned); ctx.Err() != nil {
+		return nil, interrupted(ctx, r.lastObstacle())
+	}
+	expiresAt := deadline.Add(time.Duration(r.clockOffset.Load())).UnixMilli()
+	message.Headers = append(slices.DeleteFunc(slices.Clone(message.Headers), isOwnHeader),
+		Header{expiresAtHeader, strconv.AppendInt(nil, expiresAt, 10)},
 		Header{replyToHeader, []byte(r.topic)},
-		Header{correlationIDHeader, []byte(id)})
-	if _, err := r.producer.SendSync(ctx, message); err != nil && ctx.Err() == nil {
-		return nil, err
-	}
-	select {
-	case record := <-reply:
-		return record, nil
-	case <-r.done:
-		err = cmp.Or(r.err, ErrClosed)
-	case <-ctx.Done():
-		if err = ctx.Err(); errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("%w: %w", err, transient("REQUEST_TIMED_OUT", "no reply arrived; check that the queue's workers are running"))
+		Header{correlationIDHeader, []byte(id)},
+		Header{acceptsFailureHeader, []byte("1")})
+	delivery := r.producer.enqueue(ctx, &message)
+	defer r.producer.withdraw(delivery)
+	for sent := delivery.Done(); ; sent = nil {
+		select {
+		case <-sent:
+			if delivery.err != nil && ctx.Err() == nil {
+				return nil, delivery.err
+			}
+		case reply := <-call.reply:
+			return checkReply(reply, expiresAt)
+		case <-ctx.Done():
+			if last := delivery.lastError(); errors.Is(last, ErrNotFound) {
+				return nil, interrupted(ctx, last)
+			}
+			return nil, interrupted(ctx, nil)
 		}
 	}
-	return nil, cannot(fmt.Sprintf("get a reply from queue %q", message.Topic), err)
 }
 
-func isRequestHeader(h Header) bool {
-	return h.Key == expiresAtHeader || h.Key == replyToHeader || h.Key == correlationIDHeader
-}
-
-type replies struct {
-	*replyReader
-	clockOffset time.Duration // the cluster's clock, by which requests expire, minus the local one
-	refreshAt   time.Time
-}
-
-// A replyReader is not a session: it runs until the connections close, so that handlers can finish their requests.
-type replyReader struct {
-	topic    string
-	producer *Producer
-	waiting  sync.Map // from correlation id to chan *Record
-	done     chan struct{}
-	err      error // set before done is closed
-}
-
-func (r *replyReader) isRunning() bool { return r != nil && !isClosed(r.done) }
-
-// repliesOf returns once no later reply can be missed.
-func (c *Client) repliesOf(ctx context.Context, queue string) (replies, error) {
-	c.mu.Lock()
-	r := c.replies[queue]
-	c.mu.Unlock()
-	if r.isRunning() && time.Now().Before(r.refreshAt) {
-		return r, nil
+func checkReply(reply *Record, expiresAt int64) (*Record, error) {
+	code := reply.Header(failureCodeHeader)
+	if code == nil {
+		return reply, nil
 	}
-	producer, err := c.NewProducer(ProducerConfig{})
-	if err != nil {
-		return r, err
+	if string(code) == "EXPIRED" && reply.Timestamp.UnixMilli() >= expiresAt {
+		return nil, noReply(nil) // The coordinator has noticed the deadline just before the caller.
 	}
-	topic := queue + ".replies"
-	what := fmt.Sprintf("read replies from topic %q", topic)
-	var ends map[int32]int64
-	if err := c.request(ctx, what, func(ctx context.Context) error {
-		metadata, err := c.ensureTopic(ctx, what, topic)
-		if err != nil {
-			return err
-		}
-		if metadata.TimeMs != nil {
-			r.clockOffset = time.Until(time.UnixMilli(*metadata.TimeMs))
-		}
-		ends, err = c.endOffsets(ctx, what, topic, len(metadata.Topics[0].Partitions))
-		return err
-	}); err != nil {
-		return r, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if r.replyReader = c.replies[queue].replyReader; !r.isRunning() {
-		r.replyReader = &replyReader{topic: topic, producer: producer, done: make(chan struct{})}
-		// The start applies to partitions that are added later.
-		go r.read(&reader{
-			client: c, config: ReadConfig{Topic: topic, ReadUncommitted: true}, start: Earliest, positions: ends,
-			pauses: backoff{client: c, what: what}, isUntraced: true,
-		})
-	}
-	r.refreshAt = time.Now().Add(clockRefreshInterval)
-	c.replies[queue] = r
-	return r, nil
+	return nil, &RequestFailedError{string(code), string(reply.Header(failureMessageHeader)), reply}
 }
 
-func (r *replyReader) read(source *reader) {
-	defer close(r.done)
-	source.run(source.client.closed, func(record *Record, err error) bool {
-		if err != nil {
-			r.err = err
-		} else if reply, ok := r.waiting.LoadAndDelete(string(record.Header(correlationIDHeader))); ok {
-			reply.(chan *Record) <- record
-		}
+// interrupted returns the error for a call whose context has ended. The obstacle, if any, is what it was waiting for.
+func interrupted(ctx context.Context, obstacle error) error {
+	if failure := (readerFailure{}); errors.As(context.Cause(ctx), &failure) {
+		return failure.error
+	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return noReply(obstacle)
+	}
+	return ctx.Err()
+}
+
+func noReply(obstacle error) error {
+	timeout := transient("REQUEST_TIMED_OUT", "no reply arrived; check that the queue's workers are running")
+	return fmt.Errorf("%w: %w", context.DeadlineExceeded, cmp.Or(obstacle, error(timeout)))
+}
+
+// isOwnHeader covers the headers of requests and replies, either of which a handler may forward.
+func isOwnHeader(h Header) bool {
+	switch h.Key {
+	case expiresAtHeader, replyToHeader, correlationIDHeader, acceptsFailureHeader, failureCodeHeader, failureMessageHeader:
 		return true
-	})
+	}
+	return false
 }
 
-// ensureTopic returns a topic's metadata, and creates the topic if the cluster allows that.
-func (c *Client) ensureTopic(ctx context.Context, what, topic string) (*pb.GetMetadataResponse, error) {
-	request, response := &pb.GetMetadataRequest{Topics: []string{topic}, AllowAutoTopicCreation: true}, &pb.GetMetadataResponse{}
-	if err := c.attempt(ctx, what, pb.MetadataService_GetMetadata_FullMethodName, request, response); err != nil {
-		return nil, err
-	}
-	return response, fromProto(response.Topics[0].Error)
-}
-
-func (c *Client) endOffsets(ctx context.Context, what, topic string, partitions int) (map[int32]int64, error) {
-	request, response, ends := &pb.ListOffsetsRequest{}, &pb.ListOffsetsResponse{}, map[int32]int64{}
-	for partition := range int32(partitions) {
-		request.Entries = append(request.Entries, &pb.ListOffsetsEntry{Topic: topic, Partition: partition, Spec: &pb.ListOffsetsEntry_Latest{Latest: true}})
-	}
-	err := c.attempt(ctx, what, pb.LogService_ListOffsets_FullMethodName, request, response)
-	for _, result := range response.Results {
-		ends[result.Partition], err = result.Offset, cmp.Or(err, fromProto(result.Error))
-	}
-	return ends, err
+func wireText(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxReasonBytes)], "?")
 }

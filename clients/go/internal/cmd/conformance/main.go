@@ -43,6 +43,7 @@ type command struct {
 	TimeoutMs                                         time.Duration
 	LastOffset, EndOffset                             *int64
 	AutoCommit, CommitInCallbacks, CommitAfterFailure bool
+	RequireWorker                                     bool
 }
 
 type fields map[string]any

@@ -12,8 +12,20 @@ import (
 )
 
 func (c command) serve(ctx context.Context) error {
-	return client.Serve(ctx, barnabas.QueueConfig{Topics: []string{c.Topic}}, func(_ context.Context, request *barnabas.Record) ([]byte, error) {
+	config := barnabas.QueueConfig{Topics: []string{c.Topic}, RetryBackoff: 10 * time.Minute, MaxRetryBackoff: 10 * time.Minute}
+	if c.KeyPrefix != "" {
+		config.Filter, config.MaxRecordsPerSecond = &barnabas.Filter{KeyPrefix: []byte(c.KeyPrefix)}, 1_000
+	}
+	return client.Serve(ctx, config, func(_ context.Context, request *barnabas.Record) ([]byte, error) {
 		c.emit("job", fields{"n": number(request)})
+		switch number(request) {
+		case 404:
+			return nil, barnabas.Reject(barnabas.WithFailureCode("NOT_FOUND", errors.New("no such item")))
+		case 503:
+			return nil, barnabas.RetryAfter(10*time.Millisecond, barnabas.WithFailureCode("BUSY", errors.New("try later")))
+		case 413:
+			return make([]byte, 2_000_000), nil
+		}
 		return fmt.Append(nil, -number(request)), nil
 	})
 }
@@ -25,7 +37,7 @@ func (c command) request(ctx context.Context) error {
 	for name, value := range c.Headers {
 		message.Headers = append(message.Headers, barnabas.Header{Key: name, Value: []byte(value)})
 	}
-	reply, err := client.Request(ctx, message)
+	reply, err := client.RequestWith(ctx, barnabas.RequestConfig{RequireWorker: c.RequireWorker}, message)
 	if err == nil {
 		c.emit("record", fields{"n": number(reply)})
 	}
