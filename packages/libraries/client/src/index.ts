@@ -95,6 +95,8 @@ export type {
   DelegationTokenDescription,
   NewDelegationToken,
 } from './admin/delegation-token-admin.js';
+export { CallAdmin } from './admin/call-admin.js';
+export type * from './admin/call-admin.js';
 export { SchemaAdmin } from './admin/schema-admin.js';
 export type * from './admin/schema-admin.js';
 export type * from './admin/group-admin-types.js';

@@ -76,6 +76,7 @@ import type { ReplicaBatches, ReplicaPosition, ReplicaReadOptions } from '../fet
 import type { FetchedOffset, OffsetToCommit } from '../group/group-types.js';
 import type { PartitionToFetch } from '../group/member-offsets.js';
 import { AclAdmin } from './acl-admin.js';
+import { CallAdmin } from './call-admin.js';
 import { DelegationTokenAdmin } from './delegation-token-admin.js';
 import { SchemaAdmin } from './schema-admin.js';
 import { GroupAdmin } from './group-admin.js';
@@ -144,6 +145,11 @@ export class Admin {
   /** Returns the API for the schema registry. */
   schemas(options: AdminCallOptions = {}): SchemaAdmin {
     return new SchemaAdmin(this.#router, this.#timeoutMs(options));
+  }
+
+  /** Returns the API for push subscriptions and registered services. */
+  calls(options: AdminCallOptions = {}): CallAdmin {
+    return new CallAdmin(this.#router, this.#timeoutMs(options));
   }
 
   /** Returns the API for delegation tokens: credentials for processes that act on the caller's behalf. */

@@ -103,6 +103,12 @@ export class ClusterRouter<Env extends Environment = Environment> {
     return this.#parts.pool.call(run, options);
   }
 
+  /** @internal The channels to the bootstrap nodes, for services that only gateways have. */
+  get bootstrapChannels(): readonly Channel[] {
+    const { pool } = this.#parts;
+    return pool.bootstrap.map((address) => pool.channel(address));
+  }
+
   /**
    * @internal Reports that the endpoint responded. `partition` reports instead that a request for a partition succeeded
    * there.
