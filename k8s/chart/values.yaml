@@ -263,6 +263,10 @@ postgres:
     type: ClusterIP
     annotations: {}
 
+# Push delivery of queues by all gateways (docs/durable-calls.md#allowed-destinations).
+push:
+  allowedDestinations: []  # Host names, *.DOMAIN, addresses and CIDR ranges, each with an optional :PORT. Empty allows none.
+
 # Connect workers, at RELEASE-connect:8083 (docs/connect.md). With tls.enabled they serve HTTPS. With auth.enabled they accept
 # only the first user of auth.secretName, and also authenticate to the cluster as that user.
 connect:

@@ -212,6 +212,13 @@ groups:
         annotations:
           summary: "{{ $value }} task(s) of connector {{ $labels.connector }} have failed."
           runbook: docs/runbooks.md#barnabasconnectorfailed
+      - alert: BarnabasPushStopped
+        expr: min by (namespace, subscription) (max_over_time(barnabas_push_circuit_open[1m]) + max_over_time(barnabas_push_failed[1m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "No gateway can deliver the records of push subscription {{ $labels.subscription }}."
+          runbook: docs/runbooks.md#barnabaspushstopped
       - alert: BarnabasProcessBusy
         expr: rate(barnabas_event_loop_busy_seconds_total[5m]) > 0.9
         for: 15m

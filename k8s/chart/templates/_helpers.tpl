@@ -257,6 +257,9 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- $_ := set $own "console.oidc.sub.claim.name" $sso.userClaim -}}
 {{- $_ := set $own "console.oidc.groups.claim.name" $sso.groupsClaim -}}
 {{- end -}}
+{{- if and (has .role (list "gateway" "kafka")) ($values.push).allowedDestinations -}}
+{{- $_ := set $own "push.allowed.destinations" (join "," $values.push.allowedDestinations) -}}
+{{- end -}}
 {{- if and (eq .role "gateway") $values.connect.enabled -}}
 {{- $_ := set $own "console.connect.url" (printf "%s://%s" (ternary "https" "http" $values.tls.enabled) (include "barnabas.connect" .root)) -}}
 {{- end -}}

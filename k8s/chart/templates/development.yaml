@@ -5,6 +5,10 @@
   value: CLIENT://{{ .name }}-0.{{ .name }}.{{ .root.Release.Namespace }}.svc.{{ .root.Values.clusterDomain }}:7700
 - name: BARNABAS_GATEWAY_LISTENERS
   value: CLIENT://[::]:7600
+{{- with (.root.Values.push).allowedDestinations }}
+- name: BARNABAS_PUSH_ALLOWED_DESTINATIONS
+  value: {{ join "," . | quote }}
+{{- end }}
 {{- end -}}
 {{- if eq .Values.mode "development" }}
 {{- $name := include "barnabas.name" . }}

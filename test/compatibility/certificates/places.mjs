@@ -2,6 +2,7 @@
 // `ca`, and stops its processes at `signal`.
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
+import net from 'node:net';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { ListBucketsCommand } from '@aws-sdk/client-s3';
@@ -44,6 +45,16 @@ const WITH_OPTIONAL_TRUSTSTORE = {
   'TypeScript client with a connector': ({ address, ca, signal }) => {
     const tls = ca === undefined ? {} : { ca: fs.readFileSync(ca) };
     return listTopics({ bootstrap: address, connector: load('core/rpc:index').createConnector({ tls }) }, signal);
+  },
+  'push delivery': ({ url, ca }) => {
+    const targets = (name) => load(`front-ends/edge-calls:targets/${name}`);
+    const { systemClock: clock, systemTimers: timers } = load('core/common:node/system');
+    const store = new (load('core/rpc:index').CertificateStore)({ name: 'push', sources: { truststoreLocation: ca } });
+    const { LOOPBACK_DESTINATIONS } = targets('destinations');
+    const guard = new (targets('destination-guard').DestinationGuard)(LOOPBACK_DESTINATIONS, async () => ['127.0.0.1']);
+    const tlsContext = () => load('core/common:node/trust').createTlsContext(store.current);
+    const parts = { guard, tlsContext, clock, timers, dial: (host, port) => net.connect({ host, port }) };
+    return targets('open-target').openTarget(targets('target-url').parseTargetUrl(url), '', parts).probe('request');
   },
   'mirror of Kafka': ({ address, ca, signal }) => {
     const timers = load('core/common:node/system').systemTimers;

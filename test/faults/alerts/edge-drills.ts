@@ -1,9 +1,11 @@
-/** Alert drills for authentication, connections, tiered storage and connectors. */
+/** Alert drills for authentication, connections, tiered storage, connectors and push delivery. */
 import fs from 'node:fs';
 import { connect } from 'node:net';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
+import { HttpReceiver } from '../../support/push-targets.js';
+import { until } from '../../support/until.js';
 import { expectText } from './cluster-drills.js';
 import type { Drill } from './drill.js';
 import type { DrillCluster } from './drill-cluster.js';
@@ -36,6 +38,8 @@ async function logIn(drillCluster: DrillCluster): Promise<void> {
 
 const remoteDirectory = (drillCluster: DrillCluster) => path.join(drillCluster.directory, 'remote');
 const blockedDirectory = (drillCluster: DrillCluster) => path.join(drillCluster.directory, 'archive');
+
+let pushTarget: HttpReceiver;
 
 export const edgeDrills: readonly Drill[] = [
   {
@@ -102,6 +106,27 @@ export const edgeDrills: readonly Drill[] = [
       );
       fs.rmSync(remoteDirectory(drillCluster));
       fs.renameSync(`${remoteDirectory(drillCluster)}.away`, remoteDirectory(drillCluster));
+    },
+  },
+  {
+    alerts: ['BarnabasPushStopped'],
+    fault: 'the target of a push subscription is down',
+    inject: async (drillCluster) => {
+      pushTarget = await HttpReceiver.create();
+      drillCluster.afterwards(() => pushTarget.stop());
+      await drillCluster.client.admin().createTopics([{ name: 'hooks', partitions: 1 }]);
+      await drillCluster.client.producer().send({ topic: 'hooks', value: 'waiting' });
+      await drillCluster.client
+        .admin()
+        .calls()
+        .putSubscription({ name: 'hooks', target: { url: pushTarget.url } });
+    },
+    remedy: async (drillCluster) => {
+      const calls = drillCluster.client.admin().calls();
+      expectText(JSON.stringify(await calls.listSubscriptions()), 'The target is down');
+      await pushTarget.start();
+      await until(() => pushTarget.attempts.includes('waiting#1'));
+      await calls.deleteSubscription('hooks');
     },
   },
   {

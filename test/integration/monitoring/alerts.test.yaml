@@ -314,3 +314,19 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="BarnabasAuditLogFailing",alertstate="firing"})
         eval_time: 20m
         exp_samples: [{ labels: '{alertname="BarnabasAuditLogFailing"}', value: 1 }]
+  - interval: 1m
+    input_series:
+      - { series: 'barnabas_push_circuit_open{namespace="n",subscription="down",pod="g0"}', values: '1x30' }
+      - { series: 'barnabas_push_failed{namespace="n",subscription="down",pod="g0"}', values: '0x30' }
+      - { series: 'barnabas_push_circuit_open{namespace="n",subscription="down",pod="g1"}', values: '0x30' }
+      - { series: 'barnabas_push_failed{namespace="n",subscription="down",pod="g1"}', values: '1x30' }
+      - { series: 'barnabas_push_circuit_open{namespace="n",subscription="partly",pod="g0"}', values: '1x30' }
+      - { series: 'barnabas_push_failed{namespace="n",subscription="partly",pod="g0"}', values: '0x30' }
+      - { series: 'barnabas_push_circuit_open{namespace="n",subscription="partly",pod="g1"}', values: '0x30' }
+      - { series: 'barnabas_push_failed{namespace="n",subscription="partly",pod="g1"}', values: '0x30' }
+      - { series: 'barnabas_push_circuit_open{namespace="n",subscription="brief",pod="g0"}', values: '0x17 1x1 0x10' }
+      - { series: 'barnabas_push_failed{namespace="n",subscription="brief",pod="g0"}', values: '0x30' }
+    promql_expr_test:
+      - expr: count by (subscription) (ALERTS{alertname="BarnabasPushStopped",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{subscription="down"}', value: 1 }]

@@ -11,6 +11,7 @@ import type { CallParts } from './definitions/call-parts.js';
 import { DefinitionStore } from './definitions/definition-store.js';
 import { Entrance } from './entrance/entrance.js';
 import { ServiceCatalog } from './entrance/service-catalog.js';
+import { PushDelivery } from './push/push-delivery.js';
 import { subscriptionHandlers } from './push/subscription-handlers.js';
 import { serviceHandlers } from './services/service-handlers.js';
 import { ServicePlans } from './services/service-schemas.js';
@@ -20,7 +21,6 @@ import { DESTINATIONS_KEY, LOOPBACK_DESTINATIONS } from './targets/destinations.
 export function makeCalls(edge: EdgeParts, { config, isLoopbackOnly }: EdgeSettings<CallsConfig>): Edge {
   const { environment, router, callers, localServer, makeTopic, onFault } = edge;
   let image: MetadataImage | undefined;
-  edge.follow({ name: 'calls', publish: (_changes, latest) => void (image = latest) });
   const isUnsecured = callers !== undefined && !callers.authenticator && !callers.refusal && !callers.permits;
   const allowed = config[DESTINATIONS_KEY] ?? (isUnsecured && isLoopbackOnly === true ? LOOPBACK_DESTINATIONS : []);
   const store = new DefinitionStore(router, () => makeTopic(CALLS_TOPIC));
@@ -32,21 +32,34 @@ export function makeCalls(edge: EdgeParts, { config, isLoopbackOnly }: EdgeSetti
     destinations: new DestinationGuard(allowed, resolve),
     image: () => present(image, 'the metadata'),
   };
+  const push = new PushDelivery(parts, {
+    keystoreLocation: config['push.ssl.keystore.location'] ?? undefined,
+    keyPassword: config['push.ssl.key.password'] ?? undefined,
+    truststoreLocation: config['push.ssl.truststore.location'] ?? undefined,
+  });
+  edge.follow({
+    name: 'calls',
+    publish(_changes, latest) {
+      image = latest;
+      push.onMetadata();
+    },
+  });
   const plans = new ServicePlans(router);
   const catalog = new ServiceCatalog(parts, plans, edge.catchUp);
   const entrance = new Entrance(parts, router, catalog);
   const handlers = {
     ...serviceHandlers(parts, plans),
-    ...subscriptionHandlers(parts, () => ({ state: v1.PushState.UNSPECIFIED, problem: '' })),
+    ...subscriptionHandlers(parts, (value) => push.statusOf(value)),
   };
   return {
     services: [service(v1.CallServiceDefinition, handlers, onFault)],
     ...(callers !== undefined && { dynamicServices: entrance }),
-    async start() {
+    async start(server) {
+      push.start(server);
       catalog.start();
       store.follow();
     },
-    stop: (graceMs) => entrance.stop(graceMs),
+    stop: async (graceMs) => void (await Promise.all([entrance.stop(graceMs), push.stop(graceMs)])),
     close: () => store.close(),
   };
 }

@@ -11,6 +11,7 @@ const POLL_MS = 1_000;
 export class DefinitionStore extends SharedState<Definitions> {
   readonly #listeners: ((definitions: Definitions) => void)[] = [];
   #timer: Timer | undefined;
+  #stopWaiting: (() => void) | undefined;
   #isClosed = false;
   #isFailing = false;
 
@@ -27,14 +28,14 @@ export class DefinitionStore extends SharedState<Definitions> {
     });
   }
 
-  /** The listener receives complete states only: after each change, and every second. */
+  /** The listener receives complete states only: after each change, and every second while the topic exists. */
   watch(listener: (definitions: Definitions) => void): void {
     this.#listeners.push(listener);
   }
 
   /** Resolves with a state that includes all earlier changes, and rejects if that cannot be ensured. */
   current(): Promise<Definitions> {
-    let hasCaughtUp = this.router.view.topic(CALLS_TOPIC) === undefined;
+    let hasCaughtUp = !this.#hasTopic;
     return this.read((state) => {
       if (hasCaughtUp) return state;
       // `read` catches up after an error, and then checks again.
@@ -44,13 +45,21 @@ export class DefinitionStore extends SharedState<Definitions> {
   }
 
   follow(): void {
+    this.#stopWaiting = this.router.onChange(() => {
+      if (this.#timer === undefined && this.#hasTopic) this.#schedule(0);
+    });
     this.#schedule(0);
   }
 
   override close(): Promise<void> {
     this.#isClosed = true;
+    this.#stopWaiting?.();
     this.#timer?.cancel();
     return super.close();
+  }
+
+  get #hasTopic(): boolean {
+    return this.router.view.topic(CALLS_TOPIC) !== undefined;
   }
 
   #schedule(delayMs: number): void {
@@ -59,9 +68,12 @@ export class DefinitionStore extends SharedState<Definitions> {
   }
 
   async #publish(): Promise<void> {
-    this.#schedule(POLL_MS);
+    this.#timer = undefined;
+    if (this.#hasTopic) this.#schedule(POLL_MS);
     try {
-      const definitions = await this.read((state) => state);
+      const definitions = this.#hasTopic
+        ? await this.read((state) => state)
+        : new Definitions(this.router.environment.logger);
       if (this.#isClosed) return;
       for (const listener of this.#listeners) listener(definitions);
       this.#isFailing = false;

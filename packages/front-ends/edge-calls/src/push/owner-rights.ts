@@ -1,6 +1,7 @@
 /** The identity with which a push subscription runs, and the permissions that it uses. */
-import type { CallerAccess } from '@barnabas/edge/local-server';
+import type { CallerAccess, MetadataImage } from '@barnabas/edge/local-server';
 import { internal, replyTopicOf, v1 } from '@barnabas/protocol';
+import { isScramMechanism } from '@barnabas/rpc';
 import type { Caller } from '@barnabas/rpc';
 
 export type Access = Parameters<NonNullable<CallerAccess['permits']>>[1];
@@ -10,6 +11,11 @@ export const deadLetterTopicOf = (topic: string): string => `${topic}.dead`;
 export function callerOf({ owner, subscription }: internal.PushSubscriptionValue): Caller {
   const clientId = `push-${subscription?.name ?? ''}`;
   return { ...internal.CallOwner.create(owner), clientId, listener: '', gateway: undefined };
+}
+
+/** Whether the cluster stores a password for the principal. It cannot know whether other users still exist. */
+export function isStoredUser({ configs }: MetadataImage, principal: string): boolean {
+  return [...(configs.users.get(principal.replace(/^User:/, ''))?.keys() ?? [])].some(isScramMechanism);
 }
 
 export function permissionsOf({ subscription, service }: internal.PushSubscriptionValue): Access[] {

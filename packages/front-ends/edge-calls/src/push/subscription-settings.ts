@@ -7,7 +7,7 @@ import { BarnabasError, internal, replyTopicOf, v1 } from '@barnabas/protocol';
 import { topicNameProblem } from '@barnabas/protocol/topic-name';
 import type { CallParts } from '../definitions/call-parts.js';
 import { parseTargetUrl } from '../targets/target-url.js';
-import { callerOf, deadLetterTopicOf, missingPermission, permissionsOf } from './owner-rights.js';
+import { callerOf, deadLetterTopicOf, isStoredUser, missingPermission, permissionsOf } from './owner-rights.js';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 const DEFAULT_CONCURRENCY = 256;
@@ -42,6 +42,7 @@ export function subscriptionValue(change: SubscriptionChange, parts: Parts): int
   const value = internal.PushSubscriptionValue.create({
     subscription,
     owner,
+    ownerIsStored: isStoredUser(parts.image(), owner.principal),
     service,
     signingSecret: signingSecret ?? current?.signingSecret ?? SECRET_PREFIX + randomBytes(32).toString('base64'),
   });

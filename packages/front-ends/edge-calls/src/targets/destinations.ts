@@ -2,10 +2,10 @@
  * The list of destinations that a gateway may call, and its decisions. Pure.
  *
  * Invariants:
- *   AD1  addresses are compared as numbers, with IPv4 mapped into IPv6, so their spelling does not matter
- *   AD2  a loopback, link-local or cloud metadata address needs an entry inside its own range. Neither a name that
- *        resolves to it nor a wider range such as 0.0.0.0/0 allows it. The entry `localhost` counts as loopback.
- *   AD3  unspecified, multicast and broadcast addresses are never allowed
+ *   DST1  addresses are compared as numbers, with IPv4 mapped into IPv6, so their spelling does not matter
+ *   DST2  a loopback, link-local or cloud metadata address needs an entry inside its own range. Neither a name that
+ *         resolves to it nor a wider range such as 0.0.0.0/0 allows it. The entry `localhost` counts as loopback.
+ *   DST3  unspecified, multicast and broadcast addresses are never allowed
  */
 import { isIPv4, isIPv6 } from 'node:net';
 import { present } from '@barnabas/common';

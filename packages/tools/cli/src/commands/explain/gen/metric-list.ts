@@ -134,6 +134,12 @@ barnabas_partitions gauge Replicas on this broker (PartitionCount).
 barnabas_produce_purgatory_size gauge Produce entries waiting for their acks (PurgatorySize).
 barnabas_produce_requests_total{topic} counter Produce entries received (TotalProduceRequestsPerSec).
 barnabas_producer_ids gauge Idempotent producers tracked by the partitions on this broker (ProducerIdCount).
+barnabas_push_circuit_open{subscription} gauge 1 while the gateway delivers nothing because the target is down.
+barnabas_push_concurrency_limit{subscription} gauge The number of concurrent deliveries to which the gateway has adapted.
+barnabas_push_deliveries_total{subscription,outcome} counter Push deliveries by outcome: accepted, retried, rejected, unattempted (the target was down), expired, or reply_failed (accepted, but the reply could not be written).
+barnabas_push_delivery_seconds{subscription} histogram Time from sending a record to a push target until its response.
+barnabas_push_failed{subscription} gauge 1 while the subscription cannot run, for example because its owner has lost a permission.
+barnabas_push_in_flight{subscription} gauge Push deliveries in flight.
 barnabas_queued_request_bytes gauge Bytes waiting to be written to disk; see queued.max.request.bytes.
 barnabas_quota_throttle_ms_total{quota,entity} counter Milliseconds for which callers were throttled, by the exceeded quota and the entity it is set for
 barnabas_reassigning_partitions gauge Partitions led by this broker that are being reassigned (ReassigningPartitions).

@@ -32,6 +32,8 @@ export interface PushSubscriptionValue {
   signingSecret: string;
   /** The registered service whose calls it delivers; empty if there is none. */
   service: string;
+  /** The owner was a user of the cluster, so the subscription stops while that user is deleted. */
+  ownerIsStored: boolean;
 }
 
 /** A registered service. If it has a target, a push subscription with the name of its topic is written with it. */
@@ -116,7 +118,7 @@ export const CallOwner = {
 };
 
 function createBasePushSubscriptionValue(): PushSubscriptionValue {
-  return { subscription: undefined, owner: undefined, signingSecret: "", service: "" };
+  return { subscription: undefined, owner: undefined, signingSecret: "", service: "", ownerIsStored: false };
 }
 
 export const PushSubscriptionValue = {
@@ -132,6 +134,9 @@ export const PushSubscriptionValue = {
     }
     if (message.service !== "") {
       writer.uint32(34).string(message.service);
+    }
+    if (message.ownerIsStored !== false) {
+      writer.uint32(40).bool(message.ownerIsStored);
     }
     return writer;
   },
@@ -171,6 +176,13 @@ export const PushSubscriptionValue = {
 
           message.service = reader.string();
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.ownerIsStored = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -193,6 +205,7 @@ export const PushSubscriptionValue = {
       : undefined;
     message.signingSecret = object.signingSecret ?? "";
     message.service = object.service ?? "";
+    message.ownerIsStored = object.ownerIsStored ?? false;
     return message;
   },
 };
