@@ -207,6 +207,7 @@ export class Replies {
       }
     }
     reading.isLookingUp = false;
+    if (this.#reading === reading && reading.topicId !== undefined) this.#markReady();
   }
 
   async #subscribe(reading: Reading): Promise<void> {
@@ -228,6 +229,10 @@ export class Replies {
     reading.topicId = topicId;
     for (const { partition, offset } of starts)
       this.#read(reading, partition, Math.max(offset, known?.get(partition) ?? 0));
+    this.#markReady();
+  }
+
+  #markReady(): void {
     for (const waiting of this.#waiting.values()) {
       waiting.ready?.resolve();
       waiting.ready = undefined;
