@@ -29,6 +29,7 @@ const filesOf = (name: string, common = COMMON) => [
 const order = (customer: string, total = 1) =>
   Buffer.from(Writer.create().uint32(10).string(customer).uint32(16).int32(total).finish());
 const QUESTION = Buffer.from('10021a0161', 'hex');
+const basic = (user: string) => `Basic ${Buffer.from(`${user}:secret`).toString('base64')}`;
 const same = (bytes: Buffer) => bytes;
 
 let node: RunningNode;
@@ -65,7 +66,7 @@ function register(
 
 function metadataOf(user: string, entries: [string, string | Buffer][] = []): Metadata {
   const metadata = new Metadata();
-  if (user !== '') metadata.set('authorization', `Basic ${Buffer.from(`${user}:secret`).toString('base64')}`);
+  if (user !== '') metadata.set('authorization', basic(user));
   for (const [name, value] of entries) metadata.add(name, value);
   return metadata;
 }
@@ -134,6 +135,7 @@ beforeAll(async () => {
   const ops = [
     ...['Orders', 'Once', 'Asked'].map((name) => allow('caller', 'WRITE', `shop.${name}`)),
     allow('reader', 'READ', 'shop.Orders'),
+    allow('reader', 'READ', 'shop.Queried'),
     allow('mourner', 'READ', 'shop.Orders.dead'),
     allow('team', 'ALL', 'team.', 'PREFIXED'),
   ];
@@ -238,6 +240,14 @@ describe('a one-way call', () => {
     const framed = framedValue(request, record?.headers ?? []);
     for (const user of ['reader', 'mourner'])
       expect(await new SchemaSerde(as(user)).decode(framed)).toEqual({ customer: 'ann', total: 7 });
+    const page = await fetch(
+      `http://127.0.0.1:${node.http?.port}/console/api/messages?topic=shop.Orders&where=total%3D7`,
+      {
+        headers: { authorization: basic('reader'), connection: 'close' },
+      },
+    );
+    const json = '{"customer":"ann","total":7}';
+    expect(await page.text()).toContain(JSON.stringify({ schema: 'shop.Orders-value 1', json }));
     await expect(new SchemaSerde(as('team')).decode(framed)).rejects.toThrow();
   });
 
@@ -258,7 +268,7 @@ describe('a one-way call', () => {
     expect(await query('SELECT * FROM "shop.Empty"', 'admin')).toEqual(columns);
     await register('Queried');
     await call('Queried/Place', order('ann', 7), { user: 'admin' });
-    expect(await query('SELECT * FROM "shop.Queried"', 'admin')).toEqual([
+    expect(await query('SELECT * FROM "shop.Queried"', 'reader')).toEqual([
       'key',
       ...columns,
       expect.stringMatching(/Place.*ann.*7/),
@@ -323,6 +333,26 @@ it('gives a retry the reply to the first attempt, unless that has expired', asyn
     expect(failed.trailers?.get('grpc-status-details-bin')).toEqual([Buffer.of(8, 5)]);
   }
   await stored(3);
+});
+
+it('applies the quota of the caller', async () => {
+  const ops = [{ key: 'producer_byte_rate', value: '1000' }];
+  await as('admin')
+    .admin()
+    .incrementalAlterConfigs([{ resource: { type: 'user', name: 'team' }, ops }]);
+  await register('Limited', { topic: 'team.limited' });
+  const large = () => call('Limited/Place', order('a'.repeat(500_000)), { user: 'team', timeoutMs: 1_000 });
+  await large();
+  expect(await large()).toMatchObject({ status: 'RESOURCE_EXHAUSTED', details: expect.stringContaining('quota') });
+});
+
+it('serves a service again once its deleted topics are registered again', async () => {
+  await register('Deleted');
+  await as('admin').admin().deleteTopics(['shop.Deleted.replies']);
+  const place = () => call('Deleted/Place', order('a'), { user: 'admin' });
+  expect(await place()).toMatchObject({ status: 'FAILED_PRECONDITION', details: expect.stringContaining('Register') });
+  expect(await register('Deleted')).toMatchObject({ changed: true });
+  expect(await place()).toMatchObject({ status: 'OK' });
 });
 
 it('lets a worker of the library reply', async () => {

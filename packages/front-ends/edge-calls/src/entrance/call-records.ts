@@ -57,8 +57,12 @@ const FAILURE_STATUSES: ReadonlyMap<string, StatusName> = new Map([
 const headerOf = ({ headers }: ConsumerRecord, name: string): string | undefined =>
   headers.find(({ key }) => key === name)?.value?.toString();
 
-export const hasExpired = (reply: ConsumerRecord): boolean =>
-  headerOf(reply, REPLY_HEADERS.failureCode) === REQUEST_FAILURES.expired;
+/** The code of a call that has expired is that of its last attempt, if its worker gave one. */
+export function hasExpired(reply: ConsumerRecord, { expiresAtMs = Infinity }: Partial<ReplyTerms> = {}): boolean {
+  const code = headerOf(reply, REPLY_HEADERS.failureCode) ?? '';
+  const isTransient = /^(?:DEADLINE_EXCEEDED|UNAVAILABLE|RESOURCE_EXHAUSTED|ABORTED|CANCELLED)$/.test(code);
+  return code === REQUEST_FAILURES.expired || (isTransient && reply.timestamp >= expiresAtMs);
+}
 
 export function responseOf(reply: ConsumerRecord): RawResponse {
   const trailers: [string, Buffer][] = [];

@@ -107,6 +107,8 @@ export class Entrance implements DynamicServices {
     let service = this.catalog.loaded(name);
     try {
       service ??= await this.catalog.find(name, methodName);
+      // The definition can arrive before the metadata of its topics.
+      if (service !== undefined && this.#missingTopic(service) !== undefined) await this.catalog.refresh();
     } catch (error) {
       return unreadable(name, error);
     }
@@ -148,19 +150,25 @@ export class Entrance implements DynamicServices {
     await this.#claims.close();
   }
 
+  #missingTopic({ settings: { topic } }: ServedService): string | undefined {
+    const { topics } = this.parts.image();
+    return [topic, replyTopicOf(topic)].find((name) => topics.named(name) === undefined);
+  }
+
   #admit(service: ServedService, method: MethodPlan, { message, metadata }: RawRequest, context: CallContext): Call {
     const { caller, method: path } = context;
     const { topic, name } = service.settings;
     this.parts.callers?.require?.(caller, [onTopic('WRITE', topic)], path);
     const stored = this.parts.image().topics.named(topic);
-    if (stored === undefined)
-      throw new BarnabasError('RESOURCE_NOT_FOUND', `Topic ${topic} has been deleted. Register service ${name} again.`);
-    if (isMirror(stored)) {
+    if (stored !== undefined && isMirror(stored)) {
       throw new BarnabasError(
         'POLICY_VIOLATION',
         `This cluster is a standby for service ${name}: topic ${topic} is a read-only mirror. Call the source cluster, or promote the mirror.`,
       );
     }
+    const missing = this.#missingTopic(service);
+    if (missing !== undefined)
+      throw new BarnabasError('RESOURCE_NOT_FOUND', `Topic ${missing} does not exist. Register service ${name} again.`);
     let key: Buffer | undefined;
     try {
       key = method.reader.read(message);
@@ -216,12 +224,7 @@ export class Entrance implements DynamicServices {
   async #request(call: Call, service: string, { outlivesCaller }: MethodPlan): Promise<ConsumerRecord> {
     const { timeoutMs, signal } = call.context;
     const topic = replyTopicOf(call.topic);
-    const { image, environment } = this.parts;
-    if (image().topics.named(topic) === undefined)
-      throw new BarnabasError(
-        'RESOURCE_NOT_FOUND',
-        `Topic ${topic} has been deleted. Register service ${service} again.`,
-      );
+    const { environment } = this.parts;
     const expiresAtMs =
       outlivesCaller || timeoutMs === undefined ? undefined : Math.ceil(environment.clock.now() + timeoutMs);
     signal.throwIfAborted();
@@ -242,7 +245,7 @@ export class Entrance implements DynamicServices {
         signal.throwIfAborted();
         expected = this.#waiting.follow(topic, claim);
         const reply = await expected.reply;
-        if (!hasExpired(reply)) return reply;
+        if (!hasExpired(reply, claim.reply)) return reply;
         // The earlier attempt's deadline has passed, but this one's has not.
         outdated = claim;
       }

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { CONSUMER_OFFSETS_TOPIC, coordinatorPartition, v1 } from '@barnabas/protocol';
+import { callSchemaHeader } from '@barnabas/schemas/services';
 import { levelStoreFactory } from '@barnabas/store';
 import type { RunningNode } from '@barnabas/node';
 import { until } from '../../../../../test/support/until.js';
@@ -566,4 +567,16 @@ test('an administrator can remove group members and fence transactional producer
   ]);
   expect(await admin.removeGroupMembers(application)).toEqual(['m']);
   expect(await admin.describeGroups([application])).toMatchObject([{ state: 'Empty', members: [] }]);
+});
+
+test('consume decodes the calls of a registered service', async () => {
+  client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
+  const text = 'syntax = "proto3"; message First {} message Second { string id = 1; }';
+  const { id } = await client.admin().schemas().register('calls-value', { type: 'PROTOBUF', text });
+  const value = Buffer.from('\n\u0001a');
+  const headers = { 'barnabas.call.schema': callSchemaHeader(id, 'Second', value) };
+  await barnabas(['topics', 'create', 'calls']);
+  await client.producer().send({ topic: 'calls', key: '\0\0\0\0\u0001', value, headers });
+  const consumed = await barnabas(['consume', 'calls', '--from-beginning', '--exit-at-end', '--decode']);
+  expect(consumed).toMatchObject({ code: 0, out: '{"id":"a"}\n' });
 });
