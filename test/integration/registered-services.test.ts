@@ -289,7 +289,11 @@ describe('a one-way call', () => {
     for (const customer of ['b', 'c', 'd'])
       expect(await attempt(order(customer), '4')).toMatchObject({ status: 'INVALID_ARGUMENT' });
     expect(await attempt(order('b'), '5', 'admin')).toMatchObject({ status: 'OK' });
-    expect(await recordsOf('shop.Once')).toHaveLength(2);
+    // New keys and a used one share an append.
+    const keys = ['l', 'm', 'k', 'n', 'm'];
+    const mixed = keys.map((key) => call('Once/Place', order('a'), { metadata: [['idempotency-key', key]] }));
+    expect((await Promise.all(mixed)).map(({ status }) => status)).toEqual(keys.map(() => 'OK'));
+    expect(await recordsOf('shop.Once')).toHaveLength(5);
   });
 });
 
@@ -336,10 +340,9 @@ it('gives a retry the reply to the first attempt, unless that has expired', asyn
 });
 
 it('applies the quota of the caller', async () => {
-  const ops = [{ key: 'producer_byte_rate', value: '1000' }];
   await as('admin')
     .admin()
-    .incrementalAlterConfigs([{ resource: { type: 'user', name: 'team' }, ops }]);
+    .alterClientQuotas([{ entity: { user: 'team' }, quotas: { producer_byte_rate: 1_000 } }]);
   await register('Limited', { topic: 'team.limited' });
   const large = () => call('Limited/Place', order('a'.repeat(500_000)), { user: 'team', timeoutMs: 1_000 });
   await large();
@@ -348,7 +351,7 @@ it('applies the quota of the caller', async () => {
 
 it('serves a service again once its deleted topics are registered again', async () => {
   await register('Deleted');
-  await as('admin').admin().deleteTopics(['shop.Deleted.replies']);
+  await as('admin').admin().deleteTopics(['shop.Deleted']);
   const place = () => call('Deleted/Place', order('a'), { user: 'admin' });
   expect(await place()).toMatchObject({ status: 'FAILED_PRECONDITION', details: expect.stringContaining('Register') });
   expect(await register('Deleted')).toMatchObject({ changed: true });

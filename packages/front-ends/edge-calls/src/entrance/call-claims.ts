@@ -6,13 +6,13 @@
  * The request id alone would not do: requests with different record keys go to different partitions, and a retry must
  * learn the correlation id under which the reply arrives.
  */
-import { Producer } from '@barnabas/client';
 import { keyHistory } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { MINUTE_MS } from '@barnabas/common';
-import { BarnabasError, conflictOf, toBarnabasError } from '@barnabas/protocol';
+import { BarnabasError } from '@barnabas/protocol';
 import { IDEMPOTENCY_KEY } from './call-records.js';
 import type { ReplyTerms } from './call-records.js';
+import { KeyedAppends } from './keyed-appends.js';
 
 /** The stored value, as JSON. */
 interface ClaimValue {
@@ -31,18 +31,13 @@ export interface Claim extends ClaimValue {
 /** Partitions remember a request id for at least this long. */
 const WINDOW_MS = 10 * MINUTE_MS;
 const TIMEOUT_MS = 30_000;
-const PRODUCER_OPTIONS = {
-  lingerMs: 0,
-  allowAutoCreateTopics: false,
-  deliveryTimeoutMs: TIMEOUT_MS,
-  requestTimeoutMs: TIMEOUT_MS / 2,
-  maxBlockMs: TIMEOUT_MS,
-};
 
 export class CallClaims {
-  #producer: Producer | undefined;
+  readonly #appends: KeyedAppends;
 
-  constructor(private readonly router: ClusterRouter) {}
+  constructor(private readonly router: ClusterRouter) {
+    this.#appends = new KeyedAppends(router);
+  }
 
   /**
    * Returns the claim that is in force, which is a new one if there is none, or if it is `outdated`. Throws
@@ -51,18 +46,15 @@ export class CallClaims {
   async claim(topic: string, callId: string, wanted: Omit<ClaimValue, 'atMs'>, outdated?: Claim): Promise<Claim> {
     const { clock } = this.router.environment;
     const key = `claim/${callId}`;
-    const producer = (this.#producer ??= new Producer(this.router, PRODUCER_OPTIONS));
     for (let lastOffset = outdated?.offset ?? -1; ; ) {
       const value = { ...wanted, atMs: clock.now() };
-      try {
-        const record = { topic, partition: 0, key, value: JSON.stringify(value) };
-        const [appended] = await producer.append([record], { expectedLastOffset: lastOffset });
-        return { ...value, offset: appended?.offset ?? 0 };
-      } catch (error) {
-        const conflict = conflictOf(toBarnabasError(error));
-        if (conflict === undefined) throw error;
-        lastOffset = conflict.actualOffset;
-      }
+      const { isAppended, offset } = await this.#appends.append(topic, {
+        key,
+        value: JSON.stringify(value),
+        lastOffset,
+      });
+      if (isAppended) return { ...value, offset };
+      lastOffset = offset;
       const found = lastOffset === -1 ? undefined : await this.#read(topic, key, lastOffset);
       if (found === undefined || clock.now() - found.atMs >= WINDOW_MS) continue;
       if (found.digest === wanted.digest) return found;
@@ -73,8 +65,8 @@ export class CallClaims {
     }
   }
 
-  async close(): Promise<void> {
-    await this.#producer?.close(0);
+  close(): Promise<void> {
+    return this.#appends.close();
   }
 
   async #read(topic: string, key: string, from: number): Promise<Claim> {

@@ -108,7 +108,7 @@ export class Entrance implements DynamicServices {
     try {
       service ??= await this.catalog.find(name, methodName);
       // The definition can arrive before the metadata of its topics.
-      if (service !== undefined && this.#missingTopic(service) !== undefined) await this.catalog.refresh();
+      if (service !== undefined && this.#missingTopic(service, context) !== undefined) await this.catalog.refresh();
     } catch (error) {
       return unreadable(name, error);
     }
@@ -150,9 +150,12 @@ export class Entrance implements DynamicServices {
     await this.#claims.close();
   }
 
-  #missingTopic({ settings: { topic } }: ServedService): string | undefined {
+  /** A topic that the call needs, and that the gateway does not know. */
+  #missingTopic({ settings: { topic }, methods }: ServedService, context: CallContext): string | undefined {
     const { topics } = this.parts.image();
-    return [topic, replyTopicOf(topic)].find((name) => topics.named(name) === undefined);
+    if (topics.named(topic) === undefined) return topic;
+    const isPlain = methods.get(namesOf(context.method)[1])?.oneWay === true && !context.headers.has(IDEMPOTENCY_KEY);
+    return isPlain || topics.named(replyTopicOf(topic)) !== undefined ? undefined : replyTopicOf(topic);
   }
 
   #admit(service: ServedService, method: MethodPlan, { message, metadata }: RawRequest, context: CallContext): Call {
@@ -166,7 +169,7 @@ export class Entrance implements DynamicServices {
         `This cluster is a standby for service ${name}: topic ${topic} is a read-only mirror. Call the source cluster, or promote the mirror.`,
       );
     }
-    const missing = this.#missingTopic(service);
+    const missing = this.#missingTopic(service, context);
     if (missing !== undefined)
       throw new BarnabasError('RESOURCE_NOT_FOUND', `Topic ${missing} does not exist. Register service ${name} again.`);
     let key: Buffer | undefined;
