@@ -25,6 +25,7 @@ export { createConnector } from './channel-connector.js';
 export type { ConnectorOptions } from './channel-connector.js';
 export type { ClientTls } from './grpc/channel.js';
 export type { ConnectionGate } from './grpc/connection-gate.js';
+export { isSingleValuedHeader } from './grpc/raw-calls.js';
 export { serve } from './grpc/server.js';
 export type { ServeOptions, ServerTls } from './grpc/server.js';
 export { HealthDefinition } from './health.js';

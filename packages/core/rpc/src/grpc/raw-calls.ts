@@ -14,6 +14,12 @@ const MAX_TRAILER_BYTES = 7 * 1024;
 /** HTTP/2 counts this much for each header, in addition to its name and value. */
 const HEADER_OVERHEAD_BYTES = 32;
 
+const SINGLE_VALUED =
+  /^(?:access-control-|if-|content-|(?:age|(?:proxy-)?authorization|date|dnt|etag|expires|from|last-modified|location|max-forwards|range|referer|retry-after|tk|upgrade-insecure-requests|user-agent|x-content-type-options)$)/;
+
+/** Whether Node.js throws if HTTP/2 headers repeat this name. */
+export const isSingleValuedHeader = (name: string): boolean => SINGLE_VALUED.test(name);
+
 const isMetadataName = (name: string): boolean => NAME.test(name) && !TRANSPORT_HEADERS.test(name);
 
 /** Takes names and values in turn, as they arrived: Node.js joins repeated headers. Skips what gRPC does not allow. */
@@ -38,8 +44,8 @@ export function trailersOf(entries: MetadataEntries): Metadata {
     const size = name.length + text.length + HEADER_OVERHEAD_BYTES;
     if (!isMetadataName(name) || !TEXT.test(text) || size > remainingBytes) continue;
     remainingBytes -= size;
-    // Node.js throws if a header such as `etag` is repeated. In gRPC, a list of values is equivalent.
-    const [earlier] = isBinary ? [] : metadata.get(name);
+    // In gRPC, a list of values is equivalent to a repeated name.
+    const [earlier] = !isBinary && isSingleValuedHeader(name) ? metadata.get(name) : [];
     if (earlier === undefined) metadata.add(name, isBinary ? bytes : text);
     else metadata.set(name, `${earlier.toString()}, ${text}`);
   }
