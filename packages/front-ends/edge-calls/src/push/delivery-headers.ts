@@ -9,14 +9,12 @@ import { createHash, createHmac } from 'node:crypto';
 import { KiB, parseTraceparent, TRACEPARENT } from '@barnabas/common';
 import { crc32c, METADATA_HEADER_PREFIX, REQUEST_HEADERS } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
+import { isSingleValuedHeader } from '@barnabas/rpc';
 import type { TargetHeaders } from '../targets/target.js';
 
 /** Names that belong to the transport, to proxies, to credentials, or to the delivery itself. */
 const RESERVED =
   /^((grpc|barnabas|webhook|ce|content|proxy|x-forwarded|x-envoy|l5d)[-_]|(authorization|cookie|host|te|trailer|connection|keep-alive|transfer-encoding|upgrade|http2-settings|expect|user-agent|via|forwarded|x-real-ip|traceparent|tracestate)$)/;
-/** Node.js rejects a request that repeats one of these. */
-const SINGLE_VALUED =
-  /^(access-control-|if-|(age|date|dnt|etag|expires|from|last-modified|location|max-forwards|range|referer|retry-after|tk|upgrade-insecure-requests|x-content-type-options)$)/;
 const NAME = /^[a-z0-9][a-z0-9_.-]*$/;
 const VALUE = /^([!-~]([ -~]*[!-~])?)?$/;
 const MEDIA_TYPE = /^(?!application\/cloudevents)[\w.+-]{1,64}\/[\w.+-]{1,128}(; ?charset=[\w-]{1,32})?$/i;
@@ -130,7 +128,7 @@ function addRecordText(headers: TargetHeaders, record: v1.ConsumedRecord, protoc
     const earlier = Object.hasOwn(headers, name) ? headers[name] : undefined;
     const size = name.length + (text?.length ?? 0) + FIELD_OVERHEAD_BYTES;
     const fits = bytes + size <= MAX_RECORD_HEADER_BYTES && count < MAX_RECORD_HEADERS;
-    if (text === undefined || !fits || !VALUE.test(text) || (earlier !== undefined && SINGLE_VALUED.test(name))) {
+    if (text === undefined || !fits || !VALUE.test(text) || (earlier !== undefined && isSingleValuedHeader(name))) {
       omitted += 1;
       return;
     }
