@@ -124,6 +124,15 @@ const made = async () => (await partitionsOf('made')())?.length;
 const moved = async () => (await partitionsOf('moved')())?.[0];
 const offsets = read('FetchOffsets', { groupId: 'g' });
 const queue = read('ReadShareGroupState', { groupId: 'q' });
+const ALL_DEAD_LETTERS = { groupId: 'q', selection: { all: true } };
+async function writeDeadLetter(): Promise<void> {
+  await call('CreateTopics', { topics: [{ name: 'q.dead', numPartitions: 1, replicationFactor: 1 }] });
+  await call('AlterShareGroupConfig', { groupId: 'q', config: { deadLetterTopic: 'q.dead' } });
+  const origin = Object.entries({ topic: 'kept', partition: '0', offset: '0', group: 'q' });
+  const headers = origin.map(([name, value]) => ({ key: `__dlq.errors.${name}`, value }));
+  await secured.client().producer().send({ topic: 'q.dead', value: '', headers });
+  await newEvents();
+}
 const tokens = read('DescribeDelegationTokens');
 const voters = async () => (await admin().describeQuorum()).voters.length;
 const diskOfKept = async () =>
@@ -205,6 +214,9 @@ const CHANGES: Readonly<Record<string, Change>> = {
     futile: { state: {} },
     state: queue,
   },
+  PauseShareGroup: { request: { groupId: 'q', paused: true }, futile: { groupId: 'missing' }, state: queue },
+  RedriveDeadLetters: { request: after(writeDeadLetter, ALL_DEAD_LETTERS), state: queue },
+  DiscardDeadLetters: { request: after(writeDeadLetter, ALL_DEAD_LETTERS), state: queue },
   DeleteShareGroups: { request: { groupIds: ['q'] }, state: queue },
   DeleteRecords: {
     request: { entries: [{ ...kept, beforeOffset: 1 }] },
@@ -312,7 +324,7 @@ const NOT_CHANGES = `
   Fetch Consume ListOffsets ReadKey InitProducerId WatchMetadata DescribeCluster DescribeHistory
   Subscribe ConsumerGroupHeartbeat StreamsGroupHeartbeat JoinGroup SyncGroup Heartbeat LeaveGroup FindCoordinator
   FetchOffsets ListGroups DescribeGroups DescribeStreamsGroups
-  ShareConsume ListShareGroups DescribeShareGroups ReadShareGroupState
+  ShareConsume ListShareGroups DescribeShareGroups ReadShareGroupState ListDeadLetters
   ListPushSubscriptions
   InitTransactions AddParticipants EndTransaction PrepareTransaction CompleteTransaction
   ListTransactions DescribeTransactions DescribeProducers

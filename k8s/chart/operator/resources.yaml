@@ -1225,7 +1225,8 @@ spec:
               properties:
                 config:
                   type: object
-                  description: Consumer group or share group configuration. Keys that are not listed are reset to their defaults.
+                  description: Consumer group or share group configuration. Keys that are not listed are reset to their defaults, except
+                    `barnabas.share.paused`.
                   properties:
                     consumer.heartbeat.interval.ms:
                       description: "Heartbeat interval for members of this group. Default: group.consumer.heartbeat.interval.ms, or a third of
@@ -1251,12 +1252,28 @@ spec:
                       description: "Session timeout in milliseconds for members of this streams group. Default:
                         group.streams.session.timeout.ms. Must be a whole number from 1000 to 3600000."
                       x-kubernetes-int-or-string: true
+                    barnabas.share.filter:
+                      type: string
+                      description: Only matching records are delivered. The group counts the others as finished. Must be JSON with key,
+                        keyPrefix or headers, such as {"headers":{"region":"eu"}}.
+                    barnabas.share.max.records.per.second:
+                      type: number
+                      description: Maximum deliveries per second, across all of the group's consumers. Must be a number, at least 0.001.
                     barnabas.share.order:
                       type: string
                       description: Whether records with the same key are delivered one at a time, in order. Must be one of key, none.
                       enum:
                         - key
                         - none
+                    barnabas.share.paused:
+                      description: Whether deliveries are paused. If this key is not listed, a pause by an operator remains in effect. Must be
+                        true or false.
+                      x-kubernetes-preserve-unknown-fields: true
+                      enum:
+                        - true
+                        - false
+                        - "true"
+                        - "false"
                     barnabas.share.retry.backoff.max.ms:
                       description: Maximum redelivery delay. The delay grows with each attempt. Must be a whole number, at least 1.
                       x-kubernetes-int-or-string: true

@@ -193,6 +193,75 @@ func (AcknowledgeType) EnumDescriptor() ([]byte, []int) {
 	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{2}
 }
 
+// Why a dead letter was skipped.
+type DeadLetterSkipReason int32
+
+const (
+	// Not used.
+	DeadLetterSkipReason_DEAD_LETTER_SKIP_REASON_UNSPECIFIED DeadLetterSkipReason = 0
+	// The position holds no open dead letter of this group. It may have been redriven, discarded or deleted by retention.
+	DeadLetterSkipReason_DEAD_LETTER_SKIP_REASON_NOT_OPEN DeadLetterSkipReason = 1
+	// It is a request whose caller has given up, and `include_requests` is not set.
+	DeadLetterSkipReason_DEAD_LETTER_SKIP_REASON_CALLER_GAVE_UP DeadLetterSkipReason = 2
+	// It is only a reference to a record that was too large.
+	DeadLetterSkipReason_DEAD_LETTER_SKIP_REASON_CONTENT_OMITTED DeadLetterSkipReason = 3
+	// The group has no position in the original partition, for example because the topic was deleted.
+	DeadLetterSkipReason_DEAD_LETTER_SKIP_REASON_UNKNOWN_PARTITION DeadLetterSkipReason = 4
+	// Another dead letter of the same record has been redriven, and is not finished yet.
+	DeadLetterSkipReason_DEAD_LETTER_SKIP_REASON_IN_PROGRESS DeadLetterSkipReason = 5
+	// The group has 100,000 unfinished redriven records. Try again once its consumers have caught up.
+	DeadLetterSkipReason_DEAD_LETTER_SKIP_REASON_TOO_MANY_REDRIVEN DeadLetterSkipReason = 6
+)
+
+// Enum value maps for DeadLetterSkipReason.
+var (
+	DeadLetterSkipReason_name = map[int32]string{
+		0: "DEAD_LETTER_SKIP_REASON_UNSPECIFIED",
+		1: "DEAD_LETTER_SKIP_REASON_NOT_OPEN",
+		2: "DEAD_LETTER_SKIP_REASON_CALLER_GAVE_UP",
+		3: "DEAD_LETTER_SKIP_REASON_CONTENT_OMITTED",
+		4: "DEAD_LETTER_SKIP_REASON_UNKNOWN_PARTITION",
+		5: "DEAD_LETTER_SKIP_REASON_IN_PROGRESS",
+		6: "DEAD_LETTER_SKIP_REASON_TOO_MANY_REDRIVEN",
+	}
+	DeadLetterSkipReason_value = map[string]int32{
+		"DEAD_LETTER_SKIP_REASON_UNSPECIFIED":       0,
+		"DEAD_LETTER_SKIP_REASON_NOT_OPEN":          1,
+		"DEAD_LETTER_SKIP_REASON_CALLER_GAVE_UP":    2,
+		"DEAD_LETTER_SKIP_REASON_CONTENT_OMITTED":   3,
+		"DEAD_LETTER_SKIP_REASON_UNKNOWN_PARTITION": 4,
+		"DEAD_LETTER_SKIP_REASON_IN_PROGRESS":       5,
+		"DEAD_LETTER_SKIP_REASON_TOO_MANY_REDRIVEN": 6,
+	}
+)
+
+func (x DeadLetterSkipReason) Enum() *DeadLetterSkipReason {
+	p := new(DeadLetterSkipReason)
+	*p = x
+	return p
+}
+
+func (x DeadLetterSkipReason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DeadLetterSkipReason) Descriptor() protoreflect.EnumDescriptor {
+	return file_barnabas_v1_share_service_proto_enumTypes[3].Descriptor()
+}
+
+func (DeadLetterSkipReason) Type() protoreflect.EnumType {
+	return &file_barnabas_v1_share_service_proto_enumTypes[3]
+}
+
+func (x DeadLetterSkipReason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DeadLetterSkipReason.Descriptor instead.
+func (DeadLetterSkipReason) EnumDescriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{3}
+}
+
 // A client message on a ShareConsume stream.
 type ShareConsumeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -548,7 +617,7 @@ type ShareGroupSettings struct {
 	// Only in the operator's configuration: no records are delivered. Consumers stay connected, and can acknowledge the
 	// records that they hold.
 	Paused *bool `protobuf:"varint,11,opt,name=paused,proto3,oneof" json:"paused,omitempty"`
-	// Maximum deliveries per second, across all of the group's consumers. Default: no limit.
+	// Maximum deliveries per second, across all of the group's consumers; at least 0.001. Default: no limit.
 	MaxRecordsPerSecond *float64 `protobuf:"fixed64,12,opt,name=max_records_per_second,json=maxRecordsPerSecond,proto3,oneof" json:"max_records_per_second,omitempty"`
 	// Only matching records are delivered. The group counts the others as finished. Default: all records.
 	Filter        *RecordFilter `protobuf:"bytes,13,opt,name=filter,proto3,oneof" json:"filter,omitempty"`
@@ -1962,7 +2031,9 @@ type AlterShareGroupConfigRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The group's id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	// Replaces the operator's entire configuration. For fields that are absent or 0, the consumers' settings apply.
+	// Replaces the operator's configuration. For fields that are absent or 0, the consumers' settings apply. The
+	// exceptions are `paused`, `max_records_per_second` and `filter`, which are unchanged if absent, because earlier
+	// clients do not know them. Clear them with false, 0 and a filter without conditions.
 	Config        *ShareGroupSettings `protobuf:"bytes,2,opt,name=config,proto3" json:"config,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2403,7 +2474,12 @@ type ShareGroupPartitionState struct {
 	Pages []*ShareGroupPage `protobuf:"bytes,4,rep,name=pages,proto3" json:"pages,omitempty"`
 	// The topic's id, a UUID in base64url, which distinguishes it from a deleted topic of the same name. Ignored on
 	// write.
-	TopicId       string `protobuf:"bytes,5,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	TopicId string `protobuf:"bytes,5,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// The partition belongs to a dead letter topic of the group, and its finished records are the dead letters that have
+	// been redriven or discarded. Default: false.
+	DeadLetters *bool `protobuf:"varint,6,opt,name=dead_letters,json=deadLetters,proto3,oneof" json:"dead_letters,omitempty"`
+	// The unfinished records that were redriven. Absent if there are none.
+	Redriven      *RedrivenRecords `protobuf:"bytes,7,opt,name=redriven,proto3,oneof" json:"redriven,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2473,6 +2549,148 @@ func (x *ShareGroupPartitionState) GetTopicId() string {
 	return ""
 }
 
+func (x *ShareGroupPartitionState) GetDeadLetters() bool {
+	if x != nil && x.DeadLetters != nil {
+		return *x.DeadLetters
+	}
+	return false
+}
+
+func (x *ShareGroupPartitionState) GetRedriven() *RedrivenRecords {
+	if x != nil {
+		return x.Redriven
+	}
+	return nil
+}
+
+// The redriven records of one partition.
+type RedrivenRecords struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In ascending order of their offsets.
+	Records       []*RedrivenRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RedrivenRecords) Reset() {
+	*x = RedrivenRecords{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RedrivenRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RedrivenRecords) ProtoMessage() {}
+
+func (x *RedrivenRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RedrivenRecords.ProtoReflect.Descriptor instead.
+func (*RedrivenRecords) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *RedrivenRecords) GetRecords() []*RedrivenRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+// A redriven record, whose content is that of its dead letter.
+type RedrivenRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The offset under which it is delivered.
+	Offset int64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
+	// The topic that holds its dead letter.
+	DeadLetterTopic string `protobuf:"bytes,2,opt,name=dead_letter_topic,json=deadLetterTopic,proto3" json:"dead_letter_topic,omitempty"`
+	// The position of its dead letter.
+	DeadLetter *DeadLetterPosition `protobuf:"bytes,3,opt,name=dead_letter,json=deadLetter,proto3" json:"dead_letter,omitempty"`
+	// When it was redriven, in milliseconds since the Unix epoch.
+	RedrivenMs int64 `protobuf:"varint,4,opt,name=redriven_ms,json=redrivenMs,proto3" json:"redriven_ms,omitempty"`
+	// Its deliveries since then; absent if none has ended. `index` is unused.
+	Tried         *ShareGroupTry `protobuf:"bytes,5,opt,name=tried,proto3" json:"tried,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RedrivenRecord) Reset() {
+	*x = RedrivenRecord{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RedrivenRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RedrivenRecord) ProtoMessage() {}
+
+func (x *RedrivenRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RedrivenRecord.ProtoReflect.Descriptor instead.
+func (*RedrivenRecord) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *RedrivenRecord) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *RedrivenRecord) GetDeadLetterTopic() string {
+	if x != nil {
+		return x.DeadLetterTopic
+	}
+	return ""
+}
+
+func (x *RedrivenRecord) GetDeadLetter() *DeadLetterPosition {
+	if x != nil {
+		return x.DeadLetter
+	}
+	return nil
+}
+
+func (x *RedrivenRecord) GetRedrivenMs() int64 {
+	if x != nil {
+		return x.RedrivenMs
+	}
+	return 0
+}
+
+func (x *RedrivenRecord) GetTried() *ShareGroupTry {
+	if x != nil {
+		return x.Tried
+	}
+	return nil
+}
+
 // The state of 256 records.
 type ShareGroupPage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2488,7 +2706,7 @@ type ShareGroupPage struct {
 
 func (x *ShareGroupPage) Reset() {
 	*x = ShareGroupPage{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2500,7 +2718,7 @@ func (x *ShareGroupPage) String() string {
 func (*ShareGroupPage) ProtoMessage() {}
 
 func (x *ShareGroupPage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2513,7 +2731,7 @@ func (x *ShareGroupPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupPage.ProtoReflect.Descriptor instead.
 func (*ShareGroupPage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{33}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ShareGroupPage) GetPage() int64 {
@@ -2547,14 +2765,18 @@ type ShareGroupTry struct {
 	// When the record may be redelivered, in milliseconds since the Unix epoch; 0 means immediately.
 	DueMs int64 `protobuf:"varint,3,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
 	// Set once delivery is abandoned: the reason with which the record is to be written to the dead letter topic.
-	DeadReason    string `protobuf:"bytes,4,opt,name=dead_reason,json=deadReason,proto3" json:"dead_reason,omitempty"`
+	DeadReason string `protobuf:"bytes,4,opt,name=dead_reason,json=deadReason,proto3" json:"dead_reason,omitempty"`
+	// Set while the caller of an abandoned request has yet to get a failure reply: the reply's code.
+	FailureCode *string `protobuf:"bytes,5,opt,name=failure_code,json=failureCode,proto3,oneof" json:"failure_code,omitempty"`
+	// Only the failure reply remains to be written. Default: false.
+	ReplyOnly     *bool `protobuf:"varint,6,opt,name=reply_only,json=replyOnly,proto3,oneof" json:"reply_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShareGroupTry) Reset() {
 	*x = ShareGroupTry{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2566,7 +2788,7 @@ func (x *ShareGroupTry) String() string {
 func (*ShareGroupTry) ProtoMessage() {}
 
 func (x *ShareGroupTry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2579,7 +2801,7 @@ func (x *ShareGroupTry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupTry.ProtoReflect.Descriptor instead.
 func (*ShareGroupTry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{34}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ShareGroupTry) GetIndex() int32 {
@@ -2610,6 +2832,20 @@ func (x *ShareGroupTry) GetDeadReason() string {
 	return ""
 }
 
+func (x *ShareGroupTry) GetFailureCode() string {
+	if x != nil && x.FailureCode != nil {
+		return *x.FailureCode
+	}
+	return ""
+}
+
+func (x *ShareGroupTry) GetReplyOnly() bool {
+	if x != nil && x.ReplyOnly != nil {
+		return *x.ReplyOnly
+	}
+	return false
+}
+
 // Imports the state of a share group.
 type WriteShareGroupStateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2621,7 +2857,7 @@ type WriteShareGroupStateRequest struct {
 
 func (x *WriteShareGroupStateRequest) Reset() {
 	*x = WriteShareGroupStateRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[35]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2633,7 +2869,7 @@ func (x *WriteShareGroupStateRequest) String() string {
 func (*WriteShareGroupStateRequest) ProtoMessage() {}
 
 func (x *WriteShareGroupStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[35]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2646,7 +2882,7 @@ func (x *WriteShareGroupStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteShareGroupStateRequest.ProtoReflect.Descriptor instead.
 func (*WriteShareGroupStateRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{35}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *WriteShareGroupStateRequest) GetState() *ShareGroupState {
@@ -2668,7 +2904,7 @@ type WriteShareGroupStateResponse struct {
 
 func (x *WriteShareGroupStateResponse) Reset() {
 	*x = WriteShareGroupStateResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[36]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2916,7 @@ func (x *WriteShareGroupStateResponse) String() string {
 func (*WriteShareGroupStateResponse) ProtoMessage() {}
 
 func (x *WriteShareGroupStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[36]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2929,7 @@ func (x *WriteShareGroupStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteShareGroupStateResponse.ProtoReflect.Descriptor instead.
 func (*WriteShareGroupStateResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{36}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *WriteShareGroupStateResponse) GetError() *Error {
@@ -2701,6 +2937,858 @@ func (x *WriteShareGroupStateResponse) GetError() *Error {
 		return x.Error
 	}
 	return nil
+}
+
+// Pauses or resumes a group.
+type PauseShareGroupRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The group's id.
+	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	// True pauses the group, and false resumes it.
+	Paused        bool `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseShareGroupRequest) Reset() {
+	*x = PauseShareGroupRequest{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseShareGroupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseShareGroupRequest) ProtoMessage() {}
+
+func (x *PauseShareGroupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseShareGroupRequest.ProtoReflect.Descriptor instead.
+func (*PauseShareGroupRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *PauseShareGroupRequest) GetGroupId() string {
+	if x != nil {
+		return x.GroupId
+	}
+	return ""
+}
+
+func (x *PauseShareGroupRequest) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+// The result of the change.
+type PauseShareGroupResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absent on success. Errors include GROUP_ID_NOT_FOUND, and UNSUPPORTED_VERSION while queue.version is 0.
+	Error         *Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseShareGroupResponse) Reset() {
+	*x = PauseShareGroupResponse{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseShareGroupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseShareGroupResponse) ProtoMessage() {}
+
+func (x *PauseShareGroupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseShareGroupResponse.ProtoReflect.Descriptor instead.
+func (*PauseShareGroupResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *PauseShareGroupResponse) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+// Identifies a dead letter by its position in the group's dead letter topic.
+type DeadLetterPosition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Partition number, starting at 0.
+	Partition int32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The offset in that partition.
+	Offset        int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeadLetterPosition) Reset() {
+	*x = DeadLetterPosition{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeadLetterPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeadLetterPosition) ProtoMessage() {}
+
+func (x *DeadLetterPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeadLetterPosition.ProtoReflect.Descriptor instead.
+func (*DeadLetterPosition) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *DeadLetterPosition) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *DeadLetterPosition) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+// Requests a page of dead letters.
+type ListDeadLettersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The group's id.
+	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	// Maximum number of dead letters in the page, up to 1000; 0 means 100.
+	MaxResults int32 `protobuf:"varint,2,opt,name=max_results,json=maxResults,proto3" json:"max_results,omitempty"`
+	// Values are truncated to this many bytes, up to 1,048,576. Default: 1024. The limit for the key, and for all headers
+	// together, is the same, but at least 4096.
+	MaxValueBytes *int32 `protobuf:"varint,3,opt,name=max_value_bytes,json=maxValueBytes,proto3,oneof" json:"max_value_bytes,omitempty"`
+	// The `next_page_token` of the previous response; empty for the first page.
+	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeadLettersRequest) Reset() {
+	*x = ListDeadLettersRequest{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeadLettersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeadLettersRequest) ProtoMessage() {}
+
+func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeadLettersRequest.ProtoReflect.Descriptor instead.
+func (*ListDeadLettersRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *ListDeadLettersRequest) GetGroupId() string {
+	if x != nil {
+		return x.GroupId
+	}
+	return ""
+}
+
+func (x *ListDeadLettersRequest) GetMaxResults() int32 {
+	if x != nil {
+		return x.MaxResults
+	}
+	return 0
+}
+
+func (x *ListDeadLettersRequest) GetMaxValueBytes() int32 {
+	if x != nil && x.MaxValueBytes != nil {
+		return *x.MaxValueBytes
+	}
+	return 0
+}
+
+func (x *ListDeadLettersRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// A page of dead letters.
+type ListDeadLettersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ordered by position.
+	DeadLetters []*DeadLetter `protobuf:"bytes,1,rep,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
+	// Empty after the last page. Earlier pages can be short or empty. The pages cover the dead letters that existed at
+	// the first request.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The group's dead letter topic.
+	DeadLetterTopic string `protobuf:"bytes,3,opt,name=dead_letter_topic,json=deadLetterTopic,proto3" json:"dead_letter_topic,omitempty"`
+	// Absent on success. Errors include GROUP_ID_NOT_FOUND, and INVALID_REQUEST if the group has no dead letter topic.
+	Error         *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeadLettersResponse) Reset() {
+	*x = ListDeadLettersResponse{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeadLettersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeadLettersResponse) ProtoMessage() {}
+
+func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeadLettersResponse.ProtoReflect.Descriptor instead.
+func (*ListDeadLettersResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ListDeadLettersResponse) GetDeadLetters() []*DeadLetter {
+	if x != nil {
+		return x.DeadLetters
+	}
+	return nil
+}
+
+func (x *ListDeadLettersResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *ListDeadLettersResponse) GetDeadLetterTopic() string {
+	if x != nil {
+		return x.DeadLetterTopic
+	}
+	return ""
+}
+
+func (x *ListDeadLettersResponse) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+// A record that a share group has abandoned.
+type DeadLetter struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its position in the dead letter topic.
+	Position *DeadLetterPosition `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// The original record's topic.
+	Topic string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The original record's partition.
+	Partition int32 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The original record's offset.
+	Offset int64 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	// Why it was abandoned.
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Number of delivery attempts.
+	Attempts int32 `protobuf:"varint,6,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	// When the dead letter was written, in milliseconds since the Unix epoch.
+	TimestampMs int64 `protobuf:"varint,7,opt,name=timestamp_ms,json=timestampMs,proto3" json:"timestamp_ms,omitempty"`
+	// The record's key; absent if it is null.
+	Key []byte `protobuf:"bytes,8,opt,name=key,proto3,oneof" json:"key,omitempty"`
+	// The record's value; absent if it is null.
+	Value []byte `protobuf:"bytes,9,opt,name=value,proto3,oneof" json:"value,omitempty"`
+	// The record's first 100 headers, without those that the dead letter adds.
+	Headers []*Header `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty"`
+	// The size of the whole value, in bytes.
+	ValueBytes int32 `protobuf:"varint,11,opt,name=value_bytes,json=valueBytes,proto3" json:"value_bytes,omitempty"`
+	// The key, the value or the headers are incomplete.
+	Truncated bool `protobuf:"varint,12,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// If the dead letter is only a reference to a record that was too large: the reason. It cannot be redriven.
+	Omitted string `protobuf:"bytes,13,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	// The record is a request that has expired or has had a failure reply.
+	CallerGaveUp  bool `protobuf:"varint,14,opt,name=caller_gave_up,json=callerGaveUp,proto3" json:"caller_gave_up,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeadLetter) Reset() {
+	*x = DeadLetter{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeadLetter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeadLetter) ProtoMessage() {}
+
+func (x *DeadLetter) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeadLetter.ProtoReflect.Descriptor instead.
+func (*DeadLetter) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *DeadLetter) GetPosition() *DeadLetterPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *DeadLetter) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *DeadLetter) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *DeadLetter) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *DeadLetter) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *DeadLetter) GetAttempts() int32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
+}
+
+func (x *DeadLetter) GetTimestampMs() int64 {
+	if x != nil {
+		return x.TimestampMs
+	}
+	return 0
+}
+
+func (x *DeadLetter) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *DeadLetter) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *DeadLetter) GetHeaders() []*Header {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
+func (x *DeadLetter) GetValueBytes() int32 {
+	if x != nil {
+		return x.ValueBytes
+	}
+	return 0
+}
+
+func (x *DeadLetter) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+func (x *DeadLetter) GetOmitted() string {
+	if x != nil {
+		return x.Omitted
+	}
+	return ""
+}
+
+func (x *DeadLetter) GetCallerGaveUp() bool {
+	if x != nil {
+		return x.CallerGaveUp
+	}
+	return false
+}
+
+// Selects dead letters. Set either `positions` or `all`.
+type DeadLetterSelection struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 1000 positions.
+	Positions []*DeadLetterPosition `protobuf:"bytes,1,rep,name=positions,proto3" json:"positions,omitempty"`
+	// All dead letters that exist at the first request. Repeat the request while the response has a `next_page_token`.
+	All bool `protobuf:"varint,2,opt,name=all,proto3" json:"all,omitempty"`
+	// With `all`: the `next_page_token` of the previous response.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeadLetterSelection) Reset() {
+	*x = DeadLetterSelection{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeadLetterSelection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeadLetterSelection) ProtoMessage() {}
+
+func (x *DeadLetterSelection) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeadLetterSelection.ProtoReflect.Descriptor instead.
+func (*DeadLetterSelection) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *DeadLetterSelection) GetPositions() []*DeadLetterPosition {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
+func (x *DeadLetterSelection) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+func (x *DeadLetterSelection) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// Redrives dead letters.
+type RedriveDeadLettersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The group's id.
+	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	// The dead letters to redrive.
+	Selection *DeadLetterSelection `protobuf:"bytes,2,opt,name=selection,proto3" json:"selection,omitempty"`
+	// Also redrive requests whose callers have given up. Default: they are skipped.
+	IncludeRequests bool `protobuf:"varint,3,opt,name=include_requests,json=includeRequests,proto3" json:"include_requests,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *RedriveDeadLettersRequest) Reset() {
+	*x = RedriveDeadLettersRequest{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RedriveDeadLettersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RedriveDeadLettersRequest) ProtoMessage() {}
+
+func (x *RedriveDeadLettersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RedriveDeadLettersRequest.ProtoReflect.Descriptor instead.
+func (*RedriveDeadLettersRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *RedriveDeadLettersRequest) GetGroupId() string {
+	if x != nil {
+		return x.GroupId
+	}
+	return ""
+}
+
+func (x *RedriveDeadLettersRequest) GetSelection() *DeadLetterSelection {
+	if x != nil {
+		return x.Selection
+	}
+	return nil
+}
+
+func (x *RedriveDeadLettersRequest) GetIncludeRequests() bool {
+	if x != nil {
+		return x.IncludeRequests
+	}
+	return false
+}
+
+// The result of a redrive.
+type RedriveDeadLettersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of dead letters that this call has redriven.
+	Redriven int32 `protobuf:"varint,1,opt,name=redriven,proto3" json:"redriven,omitempty"`
+	// The selected dead letters that it has not.
+	Skipped []*SkippedDeadLetter `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"`
+	// With `all`: empty once all dead letters have been visited.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Absent on success. As for ListDeadLetters; also UNSUPPORTED_VERSION while queue.version is 0, and POLICY_VIOLATION
+	// while the dead letter topic is a mirror.
+	Error         *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RedriveDeadLettersResponse) Reset() {
+	*x = RedriveDeadLettersResponse{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RedriveDeadLettersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RedriveDeadLettersResponse) ProtoMessage() {}
+
+func (x *RedriveDeadLettersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RedriveDeadLettersResponse.ProtoReflect.Descriptor instead.
+func (*RedriveDeadLettersResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *RedriveDeadLettersResponse) GetRedriven() int32 {
+	if x != nil {
+		return x.Redriven
+	}
+	return 0
+}
+
+func (x *RedriveDeadLettersResponse) GetSkipped() []*SkippedDeadLetter {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+func (x *RedriveDeadLettersResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *RedriveDeadLettersResponse) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+// Discards dead letters.
+type DiscardDeadLettersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The group's id.
+	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	// The dead letters to discard.
+	Selection     *DeadLetterSelection `protobuf:"bytes,2,opt,name=selection,proto3" json:"selection,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiscardDeadLettersRequest) Reset() {
+	*x = DiscardDeadLettersRequest{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiscardDeadLettersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiscardDeadLettersRequest) ProtoMessage() {}
+
+func (x *DiscardDeadLettersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiscardDeadLettersRequest.ProtoReflect.Descriptor instead.
+func (*DiscardDeadLettersRequest) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *DiscardDeadLettersRequest) GetGroupId() string {
+	if x != nil {
+		return x.GroupId
+	}
+	return ""
+}
+
+func (x *DiscardDeadLettersRequest) GetSelection() *DeadLetterSelection {
+	if x != nil {
+		return x.Selection
+	}
+	return nil
+}
+
+// The result of a discard.
+type DiscardDeadLettersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of dead letters that this call has discarded.
+	Discarded int32 `protobuf:"varint,1,opt,name=discarded,proto3" json:"discarded,omitempty"`
+	// The selected dead letters that it has not.
+	Skipped []*SkippedDeadLetter `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"`
+	// With `all`: empty once all dead letters have been visited.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Absent on success. As for RedriveDeadLetters.
+	Error         *Error `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiscardDeadLettersResponse) Reset() {
+	*x = DiscardDeadLettersResponse{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiscardDeadLettersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiscardDeadLettersResponse) ProtoMessage() {}
+
+func (x *DiscardDeadLettersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiscardDeadLettersResponse.ProtoReflect.Descriptor instead.
+func (*DiscardDeadLettersResponse) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *DiscardDeadLettersResponse) GetDiscarded() int32 {
+	if x != nil {
+		return x.Discarded
+	}
+	return 0
+}
+
+func (x *DiscardDeadLettersResponse) GetSkipped() []*SkippedDeadLetter {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+func (x *DiscardDeadLettersResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *DiscardDeadLettersResponse) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+// A dead letter that a call has left unchanged.
+type SkippedDeadLetter struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its position in the dead letter topic.
+	Position *DeadLetterPosition `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// Why it was skipped.
+	Reason        DeadLetterSkipReason `protobuf:"varint,2,opt,name=reason,proto3,enum=barnabas.v1.DeadLetterSkipReason" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SkippedDeadLetter) Reset() {
+	*x = SkippedDeadLetter{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SkippedDeadLetter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SkippedDeadLetter) ProtoMessage() {}
+
+func (x *SkippedDeadLetter) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SkippedDeadLetter.ProtoReflect.Descriptor instead.
+func (*SkippedDeadLetter) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *SkippedDeadLetter) GetPosition() *DeadLetterPosition {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *SkippedDeadLetter) GetReason() DeadLetterSkipReason {
+	if x != nil {
+		return x.Reason
+	}
+	return DeadLetterSkipReason_DEAD_LETTER_SKIP_REASON_UNSPECIFIED
 }
 
 var File_barnabas_v1_share_service_proto protoreflect.FileDescriptor
@@ -2877,17 +3965,31 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"partitions\x18\x04 \x03(\v2%.barnabas.v1.ShareGroupPartitionStateR\n" +
 	"partitions\x12\x1f\n" +
 	"\bmirrored\x18\x05 \x01(\bH\x00R\bmirrored\x88\x01\x01B\v\n" +
-	"\t_mirrored\"\xbf\x01\n" +
+	"\t_mirrored\"\xc4\x02\n" +
 	"\x18ShareGroupPartitionState\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12!\n" +
 	"\fstart_offset\x18\x03 \x01(\x03R\vstartOffset\x121\n" +
 	"\x05pages\x18\x04 \x03(\v2\x1b.barnabas.v1.ShareGroupPageR\x05pages\x12\x19\n" +
-	"\btopic_id\x18\x05 \x01(\tR\atopicId\"r\n" +
+	"\btopic_id\x18\x05 \x01(\tR\atopicId\x12&\n" +
+	"\fdead_letters\x18\x06 \x01(\bH\x00R\vdeadLetters\x88\x01\x01\x12=\n" +
+	"\bredriven\x18\a \x01(\v2\x1c.barnabas.v1.RedrivenRecordsH\x01R\bredriven\x88\x01\x01B\x0f\n" +
+	"\r_dead_lettersB\v\n" +
+	"\t_redriven\"H\n" +
+	"\x0fRedrivenRecords\x125\n" +
+	"\arecords\x18\x01 \x03(\v2\x1b.barnabas.v1.RedrivenRecordR\arecords\"\xe9\x01\n" +
+	"\x0eRedrivenRecord\x12\x16\n" +
+	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12*\n" +
+	"\x11dead_letter_topic\x18\x02 \x01(\tR\x0fdeadLetterTopic\x12@\n" +
+	"\vdead_letter\x18\x03 \x01(\v2\x1f.barnabas.v1.DeadLetterPositionR\n" +
+	"deadLetter\x12\x1f\n" +
+	"\vredriven_ms\x18\x04 \x01(\x03R\n" +
+	"redrivenMs\x120\n" +
+	"\x05tried\x18\x05 \x01(\v2\x1a.barnabas.v1.ShareGroupTryR\x05tried\"r\n" +
 	"\x0eShareGroupPage\x12\x12\n" +
 	"\x04page\x18\x01 \x01(\x03R\x04page\x12\x1a\n" +
 	"\bfinished\x18\x02 \x01(\fR\bfinished\x120\n" +
-	"\x05tries\x18\x03 \x03(\v2\x1a.barnabas.v1.ShareGroupTryR\x05tries\"}\n" +
+	"\x05tries\x18\x03 \x03(\v2\x1a.barnabas.v1.ShareGroupTryR\x05tries\"\xe9\x01\n" +
 	"\rShareGroupTry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x1e\n" +
 	"\n" +
@@ -2895,11 +3997,82 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"deliveries\x12\x15\n" +
 	"\x06due_ms\x18\x03 \x01(\x03R\x05dueMs\x12\x1f\n" +
 	"\vdead_reason\x18\x04 \x01(\tR\n" +
-	"deadReason\"Q\n" +
+	"deadReason\x12&\n" +
+	"\ffailure_code\x18\x05 \x01(\tH\x00R\vfailureCode\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"reply_only\x18\x06 \x01(\bH\x01R\treplyOnly\x88\x01\x01B\x0f\n" +
+	"\r_failure_codeB\r\n" +
+	"\v_reply_only\"Q\n" +
 	"\x1bWriteShareGroupStateRequest\x122\n" +
 	"\x05state\x18\x01 \x01(\v2\x1c.barnabas.v1.ShareGroupStateR\x05state\"H\n" +
 	"\x1cWriteShareGroupStateResponse\x12(\n" +
-	"\x05error\x18\x01 \x01(\v2\x12.barnabas.v1.ErrorR\x05error*T\n" +
+	"\x05error\x18\x01 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"K\n" +
+	"\x16PauseShareGroupRequest\x12\x19\n" +
+	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x16\n" +
+	"\x06paused\x18\x02 \x01(\bR\x06paused\"C\n" +
+	"\x17PauseShareGroupResponse\x12(\n" +
+	"\x05error\x18\x01 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"J\n" +
+	"\x12DeadLetterPosition\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\"\xb4\x01\n" +
+	"\x16ListDeadLettersRequest\x12\x19\n" +
+	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x1f\n" +
+	"\vmax_results\x18\x02 \x01(\x05R\n" +
+	"maxResults\x12+\n" +
+	"\x0fmax_value_bytes\x18\x03 \x01(\x05H\x00R\rmaxValueBytes\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x04 \x01(\tR\tpageTokenB\x12\n" +
+	"\x10_max_value_bytes\"\xd3\x01\n" +
+	"\x17ListDeadLettersResponse\x12:\n" +
+	"\fdead_letters\x18\x01 \x03(\v2\x17.barnabas.v1.DeadLetterR\vdeadLetters\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12*\n" +
+	"\x11dead_letter_topic\x18\x03 \x01(\tR\x0fdeadLetterTopic\x12(\n" +
+	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\xde\x03\n" +
+	"\n" +
+	"DeadLetter\x12;\n" +
+	"\bposition\x18\x01 \x01(\v2\x1f.barnabas.v1.DeadLetterPositionR\bposition\x12\x14\n" +
+	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1a\n" +
+	"\battempts\x18\x06 \x01(\x05R\battempts\x12!\n" +
+	"\ftimestamp_ms\x18\a \x01(\x03R\vtimestampMs\x12\x15\n" +
+	"\x03key\x18\b \x01(\fH\x00R\x03key\x88\x01\x01\x12\x19\n" +
+	"\x05value\x18\t \x01(\fH\x01R\x05value\x88\x01\x01\x12-\n" +
+	"\aheaders\x18\n" +
+	" \x03(\v2\x13.barnabas.v1.HeaderR\aheaders\x12\x1f\n" +
+	"\vvalue_bytes\x18\v \x01(\x05R\n" +
+	"valueBytes\x12\x1c\n" +
+	"\ttruncated\x18\f \x01(\bR\ttruncated\x12\x18\n" +
+	"\aomitted\x18\r \x01(\tR\aomitted\x12$\n" +
+	"\x0ecaller_gave_up\x18\x0e \x01(\bR\fcallerGaveUpB\x06\n" +
+	"\x04_keyB\b\n" +
+	"\x06_value\"\x85\x01\n" +
+	"\x13DeadLetterSelection\x12=\n" +
+	"\tpositions\x18\x01 \x03(\v2\x1f.barnabas.v1.DeadLetterPositionR\tpositions\x12\x10\n" +
+	"\x03all\x18\x02 \x01(\bR\x03all\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"\xa1\x01\n" +
+	"\x19RedriveDeadLettersRequest\x12\x19\n" +
+	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12>\n" +
+	"\tselection\x18\x02 \x01(\v2 .barnabas.v1.DeadLetterSelectionR\tselection\x12)\n" +
+	"\x10include_requests\x18\x03 \x01(\bR\x0fincludeRequests\"\xc4\x01\n" +
+	"\x1aRedriveDeadLettersResponse\x12\x1a\n" +
+	"\bredriven\x18\x01 \x01(\x05R\bredriven\x128\n" +
+	"\askipped\x18\x02 \x03(\v2\x1e.barnabas.v1.SkippedDeadLetterR\askipped\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12(\n" +
+	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"v\n" +
+	"\x19DiscardDeadLettersRequest\x12\x19\n" +
+	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12>\n" +
+	"\tselection\x18\x02 \x01(\v2 .barnabas.v1.DeadLetterSelectionR\tselection\"\xc6\x01\n" +
+	"\x1aDiscardDeadLettersResponse\x12\x1c\n" +
+	"\tdiscarded\x18\x01 \x01(\x05R\tdiscarded\x128\n" +
+	"\askipped\x18\x02 \x03(\v2\x1e.barnabas.v1.SkippedDeadLetterR\askipped\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12(\n" +
+	"\x05error\x18\x04 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\"\x8b\x01\n" +
+	"\x11SkippedDeadLetter\x12;\n" +
+	"\bposition\x18\x01 \x01(\v2\x1f.barnabas.v1.DeadLetterPositionR\bposition\x129\n" +
+	"\x06reason\x18\x02 \x01(\x0e2!.barnabas.v1.DeadLetterSkipReasonR\x06reason*T\n" +
 	"\n" +
 	"ShareOrder\x12\x1b\n" +
 	"\x17SHARE_ORDER_UNSPECIFIED\x10\x00\x12\x13\n" +
@@ -2915,7 +4088,15 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\x17ACKNOWLEDGE_TYPE_ACCEPT\x10\x01\x12\x1c\n" +
 	"\x18ACKNOWLEDGE_TYPE_RELEASE\x10\x02\x12\x1b\n" +
 	"\x17ACKNOWLEDGE_TYPE_REJECT\x10\x03\x12\x1a\n" +
-	"\x16ACKNOWLEDGE_TYPE_RENEW\x10\x042\xcd\x06\n" +
+	"\x16ACKNOWLEDGE_TYPE_RENEW\x10\x04*\xc5\x02\n" +
+	"\x14DeadLetterSkipReason\x12'\n" +
+	"#DEAD_LETTER_SKIP_REASON_UNSPECIFIED\x10\x00\x12$\n" +
+	" DEAD_LETTER_SKIP_REASON_NOT_OPEN\x10\x01\x12*\n" +
+	"&DEAD_LETTER_SKIP_REASON_CALLER_GAVE_UP\x10\x02\x12+\n" +
+	"'DEAD_LETTER_SKIP_REASON_CONTENT_OMITTED\x10\x03\x12-\n" +
+	")DEAD_LETTER_SKIP_REASON_UNKNOWN_PARTITION\x10\x04\x12'\n" +
+	"#DEAD_LETTER_SKIP_REASON_IN_PROGRESS\x10\x05\x12-\n" +
+	")DEAD_LETTER_SKIP_REASON_TOO_MANY_REDRIVEN\x10\x062\xd7\t\n" +
 	"\fShareService\x12W\n" +
 	"\fShareConsume\x12 .barnabas.v1.ShareConsumeRequest\x1a!.barnabas.v1.ShareConsumeResponse(\x010\x01\x12\\\n" +
 	"\x0fListShareGroups\x12#.barnabas.v1.ListShareGroupsRequest\x1a$.barnabas.v1.ListShareGroupsResponse\x12h\n" +
@@ -2924,7 +4105,11 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\x15AlterShareGroupConfig\x12).barnabas.v1.AlterShareGroupConfigRequest\x1a*.barnabas.v1.AlterShareGroupConfigResponse\x12b\n" +
 	"\x11DeleteShareGroups\x12%.barnabas.v1.DeleteShareGroupsRequest\x1a&.barnabas.v1.DeleteShareGroupsResponse\x12h\n" +
 	"\x13ReadShareGroupState\x12'.barnabas.v1.ReadShareGroupStateRequest\x1a(.barnabas.v1.ReadShareGroupStateResponse\x12k\n" +
-	"\x14WriteShareGroupState\x12(.barnabas.v1.WriteShareGroupStateRequest\x1a).barnabas.v1.WriteShareGroupStateResponseB\xa1\x01\n" +
+	"\x14WriteShareGroupState\x12(.barnabas.v1.WriteShareGroupStateRequest\x1a).barnabas.v1.WriteShareGroupStateResponse\x12\\\n" +
+	"\x0fPauseShareGroup\x12#.barnabas.v1.PauseShareGroupRequest\x1a$.barnabas.v1.PauseShareGroupResponse\x12\\\n" +
+	"\x0fListDeadLetters\x12#.barnabas.v1.ListDeadLettersRequest\x1a$.barnabas.v1.ListDeadLettersResponse\x12e\n" +
+	"\x12RedriveDeadLetters\x12&.barnabas.v1.RedriveDeadLettersRequest\x1a'.barnabas.v1.RedriveDeadLettersResponse\x12e\n" +
+	"\x12DiscardDeadLetters\x12&.barnabas.v1.DiscardDeadLettersRequest\x1a'.barnabas.v1.DiscardDeadLettersResponseB\xa1\x01\n" +
 	"\x0fcom.barnabas.v1B\x11ShareServiceProtoP\x01Z.barnabas.example/client/barnabas/v1;barnabasv1\xa2\x02\x03BXX\xaa\x02\vBarnabas.V1\xca\x02\vBarnabas\\V1\xe2\x02\x17Barnabas\\V1\\GPBMetadata\xea\x02\fBarnabas::V1b\x06proto3"
 
 var (
@@ -2939,121 +4124,163 @@ func file_barnabas_v1_share_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_share_service_proto_rawDescData
 }
 
-var file_barnabas_v1_share_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_barnabas_v1_share_service_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_barnabas_v1_share_service_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_barnabas_v1_share_service_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_barnabas_v1_share_service_proto_goTypes = []any{
 	(ShareOrder)(0),                        // 0: barnabas.v1.ShareOrder
 	(ShareOffsetReset)(0),                  // 1: barnabas.v1.ShareOffsetReset
 	(AcknowledgeType)(0),                   // 2: barnabas.v1.AcknowledgeType
-	(*ShareConsumeRequest)(nil),            // 3: barnabas.v1.ShareConsumeRequest
-	(*ShareStart)(nil),                     // 4: barnabas.v1.ShareStart
-	(*ShareDemand)(nil),                    // 5: barnabas.v1.ShareDemand
-	(*ShareDrain)(nil),                     // 6: barnabas.v1.ShareDrain
-	(*ShareGroupSettings)(nil),             // 7: barnabas.v1.ShareGroupSettings
-	(*ShareAcknowledge)(nil),               // 8: barnabas.v1.ShareAcknowledge
-	(*ShareAcknowledgements)(nil),          // 9: barnabas.v1.ShareAcknowledgements
-	(*ShareConsumeResponse)(nil),           // 10: barnabas.v1.ShareConsumeResponse
-	(*ShareStarted)(nil),                   // 11: barnabas.v1.ShareStarted
-	(*SharedRecords)(nil),                  // 12: barnabas.v1.SharedRecords
-	(*SharedRecord)(nil),                   // 13: barnabas.v1.SharedRecord
-	(*ShareAcknowledged)(nil),              // 14: barnabas.v1.ShareAcknowledged
-	(*ShareAcknowledgementResults)(nil),    // 15: barnabas.v1.ShareAcknowledgementResults
-	(*ListShareGroupsRequest)(nil),         // 16: barnabas.v1.ListShareGroupsRequest
-	(*ListShareGroupsResponse)(nil),        // 17: barnabas.v1.ListShareGroupsResponse
-	(*ListedShareGroup)(nil),               // 18: barnabas.v1.ListedShareGroup
-	(*DescribeShareGroupsRequest)(nil),     // 19: barnabas.v1.DescribeShareGroupsRequest
-	(*DescribeShareGroupsResponse)(nil),    // 20: barnabas.v1.DescribeShareGroupsResponse
-	(*DescribedShareGroup)(nil),            // 21: barnabas.v1.DescribedShareGroup
-	(*ShareGroupMember)(nil),               // 22: barnabas.v1.ShareGroupMember
-	(*ShareGroupPartition)(nil),            // 23: barnabas.v1.ShareGroupPartition
-	(*AlterShareGroupOffsetsRequest)(nil),  // 24: barnabas.v1.AlterShareGroupOffsetsRequest
-	(*ShareGroupOffset)(nil),               // 25: barnabas.v1.ShareGroupOffset
-	(*AlterShareGroupOffsetsResponse)(nil), // 26: barnabas.v1.AlterShareGroupOffsetsResponse
-	(*AlterShareGroupConfigRequest)(nil),   // 27: barnabas.v1.AlterShareGroupConfigRequest
-	(*AlterShareGroupConfigResponse)(nil),  // 28: barnabas.v1.AlterShareGroupConfigResponse
-	(*DeleteShareGroupsRequest)(nil),       // 29: barnabas.v1.DeleteShareGroupsRequest
-	(*DeleteShareGroupsResponse)(nil),      // 30: barnabas.v1.DeleteShareGroupsResponse
-	(*DeletedShareGroup)(nil),              // 31: barnabas.v1.DeletedShareGroup
-	(*ReadShareGroupStateRequest)(nil),     // 32: barnabas.v1.ReadShareGroupStateRequest
-	(*ReadShareGroupStateResponse)(nil),    // 33: barnabas.v1.ReadShareGroupStateResponse
-	(*ShareGroupState)(nil),                // 34: barnabas.v1.ShareGroupState
-	(*ShareGroupPartitionState)(nil),       // 35: barnabas.v1.ShareGroupPartitionState
-	(*ShareGroupPage)(nil),                 // 36: barnabas.v1.ShareGroupPage
-	(*ShareGroupTry)(nil),                  // 37: barnabas.v1.ShareGroupTry
-	(*WriteShareGroupStateRequest)(nil),    // 38: barnabas.v1.WriteShareGroupStateRequest
-	(*WriteShareGroupStateResponse)(nil),   // 39: barnabas.v1.WriteShareGroupStateResponse
-	(*TopicPartitions)(nil),                // 40: barnabas.v1.TopicPartitions
-	(IsolationLevel)(0),                    // 41: barnabas.v1.IsolationLevel
-	(*RecordFilter)(nil),                   // 42: barnabas.v1.RecordFilter
-	(*ConsumedRecord)(nil),                 // 43: barnabas.v1.ConsumedRecord
-	(*Error)(nil),                          // 44: barnabas.v1.Error
+	(DeadLetterSkipReason)(0),              // 3: barnabas.v1.DeadLetterSkipReason
+	(*ShareConsumeRequest)(nil),            // 4: barnabas.v1.ShareConsumeRequest
+	(*ShareStart)(nil),                     // 5: barnabas.v1.ShareStart
+	(*ShareDemand)(nil),                    // 6: barnabas.v1.ShareDemand
+	(*ShareDrain)(nil),                     // 7: barnabas.v1.ShareDrain
+	(*ShareGroupSettings)(nil),             // 8: barnabas.v1.ShareGroupSettings
+	(*ShareAcknowledge)(nil),               // 9: barnabas.v1.ShareAcknowledge
+	(*ShareAcknowledgements)(nil),          // 10: barnabas.v1.ShareAcknowledgements
+	(*ShareConsumeResponse)(nil),           // 11: barnabas.v1.ShareConsumeResponse
+	(*ShareStarted)(nil),                   // 12: barnabas.v1.ShareStarted
+	(*SharedRecords)(nil),                  // 13: barnabas.v1.SharedRecords
+	(*SharedRecord)(nil),                   // 14: barnabas.v1.SharedRecord
+	(*ShareAcknowledged)(nil),              // 15: barnabas.v1.ShareAcknowledged
+	(*ShareAcknowledgementResults)(nil),    // 16: barnabas.v1.ShareAcknowledgementResults
+	(*ListShareGroupsRequest)(nil),         // 17: barnabas.v1.ListShareGroupsRequest
+	(*ListShareGroupsResponse)(nil),        // 18: barnabas.v1.ListShareGroupsResponse
+	(*ListedShareGroup)(nil),               // 19: barnabas.v1.ListedShareGroup
+	(*DescribeShareGroupsRequest)(nil),     // 20: barnabas.v1.DescribeShareGroupsRequest
+	(*DescribeShareGroupsResponse)(nil),    // 21: barnabas.v1.DescribeShareGroupsResponse
+	(*DescribedShareGroup)(nil),            // 22: barnabas.v1.DescribedShareGroup
+	(*ShareGroupMember)(nil),               // 23: barnabas.v1.ShareGroupMember
+	(*ShareGroupPartition)(nil),            // 24: barnabas.v1.ShareGroupPartition
+	(*AlterShareGroupOffsetsRequest)(nil),  // 25: barnabas.v1.AlterShareGroupOffsetsRequest
+	(*ShareGroupOffset)(nil),               // 26: barnabas.v1.ShareGroupOffset
+	(*AlterShareGroupOffsetsResponse)(nil), // 27: barnabas.v1.AlterShareGroupOffsetsResponse
+	(*AlterShareGroupConfigRequest)(nil),   // 28: barnabas.v1.AlterShareGroupConfigRequest
+	(*AlterShareGroupConfigResponse)(nil),  // 29: barnabas.v1.AlterShareGroupConfigResponse
+	(*DeleteShareGroupsRequest)(nil),       // 30: barnabas.v1.DeleteShareGroupsRequest
+	(*DeleteShareGroupsResponse)(nil),      // 31: barnabas.v1.DeleteShareGroupsResponse
+	(*DeletedShareGroup)(nil),              // 32: barnabas.v1.DeletedShareGroup
+	(*ReadShareGroupStateRequest)(nil),     // 33: barnabas.v1.ReadShareGroupStateRequest
+	(*ReadShareGroupStateResponse)(nil),    // 34: barnabas.v1.ReadShareGroupStateResponse
+	(*ShareGroupState)(nil),                // 35: barnabas.v1.ShareGroupState
+	(*ShareGroupPartitionState)(nil),       // 36: barnabas.v1.ShareGroupPartitionState
+	(*RedrivenRecords)(nil),                // 37: barnabas.v1.RedrivenRecords
+	(*RedrivenRecord)(nil),                 // 38: barnabas.v1.RedrivenRecord
+	(*ShareGroupPage)(nil),                 // 39: barnabas.v1.ShareGroupPage
+	(*ShareGroupTry)(nil),                  // 40: barnabas.v1.ShareGroupTry
+	(*WriteShareGroupStateRequest)(nil),    // 41: barnabas.v1.WriteShareGroupStateRequest
+	(*WriteShareGroupStateResponse)(nil),   // 42: barnabas.v1.WriteShareGroupStateResponse
+	(*PauseShareGroupRequest)(nil),         // 43: barnabas.v1.PauseShareGroupRequest
+	(*PauseShareGroupResponse)(nil),        // 44: barnabas.v1.PauseShareGroupResponse
+	(*DeadLetterPosition)(nil),             // 45: barnabas.v1.DeadLetterPosition
+	(*ListDeadLettersRequest)(nil),         // 46: barnabas.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),        // 47: barnabas.v1.ListDeadLettersResponse
+	(*DeadLetter)(nil),                     // 48: barnabas.v1.DeadLetter
+	(*DeadLetterSelection)(nil),            // 49: barnabas.v1.DeadLetterSelection
+	(*RedriveDeadLettersRequest)(nil),      // 50: barnabas.v1.RedriveDeadLettersRequest
+	(*RedriveDeadLettersResponse)(nil),     // 51: barnabas.v1.RedriveDeadLettersResponse
+	(*DiscardDeadLettersRequest)(nil),      // 52: barnabas.v1.DiscardDeadLettersRequest
+	(*DiscardDeadLettersResponse)(nil),     // 53: barnabas.v1.DiscardDeadLettersResponse
+	(*SkippedDeadLetter)(nil),              // 54: barnabas.v1.SkippedDeadLetter
+	(*TopicPartitions)(nil),                // 55: barnabas.v1.TopicPartitions
+	(IsolationLevel)(0),                    // 56: barnabas.v1.IsolationLevel
+	(*RecordFilter)(nil),                   // 57: barnabas.v1.RecordFilter
+	(*ConsumedRecord)(nil),                 // 58: barnabas.v1.ConsumedRecord
+	(*Error)(nil),                          // 59: barnabas.v1.Error
+	(*Header)(nil),                         // 60: barnabas.v1.Header
 }
 var file_barnabas_v1_share_service_proto_depIdxs = []int32{
-	4,  // 0: barnabas.v1.ShareConsumeRequest.start:type_name -> barnabas.v1.ShareStart
-	8,  // 1: barnabas.v1.ShareConsumeRequest.acknowledge:type_name -> barnabas.v1.ShareAcknowledge
-	5,  // 2: barnabas.v1.ShareConsumeRequest.demand:type_name -> barnabas.v1.ShareDemand
-	6,  // 3: barnabas.v1.ShareConsumeRequest.drain:type_name -> barnabas.v1.ShareDrain
-	7,  // 4: barnabas.v1.ShareStart.settings:type_name -> barnabas.v1.ShareGroupSettings
-	40, // 5: barnabas.v1.ShareDemand.partitions:type_name -> barnabas.v1.TopicPartitions
+	5,  // 0: barnabas.v1.ShareConsumeRequest.start:type_name -> barnabas.v1.ShareStart
+	9,  // 1: barnabas.v1.ShareConsumeRequest.acknowledge:type_name -> barnabas.v1.ShareAcknowledge
+	6,  // 2: barnabas.v1.ShareConsumeRequest.demand:type_name -> barnabas.v1.ShareDemand
+	7,  // 3: barnabas.v1.ShareConsumeRequest.drain:type_name -> barnabas.v1.ShareDrain
+	8,  // 4: barnabas.v1.ShareStart.settings:type_name -> barnabas.v1.ShareGroupSettings
+	55, // 5: barnabas.v1.ShareDemand.partitions:type_name -> barnabas.v1.TopicPartitions
 	0,  // 6: barnabas.v1.ShareGroupSettings.order:type_name -> barnabas.v1.ShareOrder
 	1,  // 7: barnabas.v1.ShareGroupSettings.auto_offset_reset:type_name -> barnabas.v1.ShareOffsetReset
-	41, // 8: barnabas.v1.ShareGroupSettings.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	42, // 9: barnabas.v1.ShareGroupSettings.filter:type_name -> barnabas.v1.RecordFilter
+	56, // 8: barnabas.v1.ShareGroupSettings.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	57, // 9: barnabas.v1.ShareGroupSettings.filter:type_name -> barnabas.v1.RecordFilter
 	2,  // 10: barnabas.v1.ShareAcknowledge.type:type_name -> barnabas.v1.AcknowledgeType
-	9,  // 11: barnabas.v1.ShareAcknowledge.more:type_name -> barnabas.v1.ShareAcknowledgements
-	8,  // 12: barnabas.v1.ShareAcknowledgements.acknowledgements:type_name -> barnabas.v1.ShareAcknowledge
-	11, // 13: barnabas.v1.ShareConsumeResponse.started:type_name -> barnabas.v1.ShareStarted
-	12, // 14: barnabas.v1.ShareConsumeResponse.records:type_name -> barnabas.v1.SharedRecords
-	14, // 15: barnabas.v1.ShareConsumeResponse.acknowledged:type_name -> barnabas.v1.ShareAcknowledged
-	13, // 16: barnabas.v1.SharedRecords.records:type_name -> barnabas.v1.SharedRecord
-	43, // 17: barnabas.v1.SharedRecord.record:type_name -> barnabas.v1.ConsumedRecord
-	44, // 18: barnabas.v1.ShareAcknowledged.error:type_name -> barnabas.v1.Error
-	15, // 19: barnabas.v1.ShareAcknowledged.more:type_name -> barnabas.v1.ShareAcknowledgementResults
-	14, // 20: barnabas.v1.ShareAcknowledgementResults.results:type_name -> barnabas.v1.ShareAcknowledged
-	18, // 21: barnabas.v1.ListShareGroupsResponse.groups:type_name -> barnabas.v1.ListedShareGroup
-	44, // 22: barnabas.v1.ListShareGroupsResponse.errors:type_name -> barnabas.v1.Error
-	21, // 23: barnabas.v1.DescribeShareGroupsResponse.groups:type_name -> barnabas.v1.DescribedShareGroup
-	7,  // 24: barnabas.v1.DescribedShareGroup.settings:type_name -> barnabas.v1.ShareGroupSettings
-	22, // 25: barnabas.v1.DescribedShareGroup.members:type_name -> barnabas.v1.ShareGroupMember
-	23, // 26: barnabas.v1.DescribedShareGroup.partitions:type_name -> barnabas.v1.ShareGroupPartition
-	44, // 27: barnabas.v1.DescribedShareGroup.error:type_name -> barnabas.v1.Error
-	7,  // 28: barnabas.v1.DescribedShareGroup.config:type_name -> barnabas.v1.ShareGroupSettings
-	25, // 29: barnabas.v1.AlterShareGroupOffsetsRequest.offsets:type_name -> barnabas.v1.ShareGroupOffset
-	44, // 30: barnabas.v1.AlterShareGroupOffsetsResponse.error:type_name -> barnabas.v1.Error
-	7,  // 31: barnabas.v1.AlterShareGroupConfigRequest.config:type_name -> barnabas.v1.ShareGroupSettings
-	44, // 32: barnabas.v1.AlterShareGroupConfigResponse.error:type_name -> barnabas.v1.Error
-	31, // 33: barnabas.v1.DeleteShareGroupsResponse.groups:type_name -> barnabas.v1.DeletedShareGroup
-	44, // 34: barnabas.v1.DeletedShareGroup.error:type_name -> barnabas.v1.Error
-	34, // 35: barnabas.v1.ReadShareGroupStateResponse.state:type_name -> barnabas.v1.ShareGroupState
-	44, // 36: barnabas.v1.ReadShareGroupStateResponse.error:type_name -> barnabas.v1.Error
-	7,  // 37: barnabas.v1.ShareGroupState.settings:type_name -> barnabas.v1.ShareGroupSettings
-	7,  // 38: barnabas.v1.ShareGroupState.config:type_name -> barnabas.v1.ShareGroupSettings
-	35, // 39: barnabas.v1.ShareGroupState.partitions:type_name -> barnabas.v1.ShareGroupPartitionState
-	36, // 40: barnabas.v1.ShareGroupPartitionState.pages:type_name -> barnabas.v1.ShareGroupPage
-	37, // 41: barnabas.v1.ShareGroupPage.tries:type_name -> barnabas.v1.ShareGroupTry
-	34, // 42: barnabas.v1.WriteShareGroupStateRequest.state:type_name -> barnabas.v1.ShareGroupState
-	44, // 43: barnabas.v1.WriteShareGroupStateResponse.error:type_name -> barnabas.v1.Error
-	3,  // 44: barnabas.v1.ShareService.ShareConsume:input_type -> barnabas.v1.ShareConsumeRequest
-	16, // 45: barnabas.v1.ShareService.ListShareGroups:input_type -> barnabas.v1.ListShareGroupsRequest
-	19, // 46: barnabas.v1.ShareService.DescribeShareGroups:input_type -> barnabas.v1.DescribeShareGroupsRequest
-	24, // 47: barnabas.v1.ShareService.AlterShareGroupOffsets:input_type -> barnabas.v1.AlterShareGroupOffsetsRequest
-	27, // 48: barnabas.v1.ShareService.AlterShareGroupConfig:input_type -> barnabas.v1.AlterShareGroupConfigRequest
-	29, // 49: barnabas.v1.ShareService.DeleteShareGroups:input_type -> barnabas.v1.DeleteShareGroupsRequest
-	32, // 50: barnabas.v1.ShareService.ReadShareGroupState:input_type -> barnabas.v1.ReadShareGroupStateRequest
-	38, // 51: barnabas.v1.ShareService.WriteShareGroupState:input_type -> barnabas.v1.WriteShareGroupStateRequest
-	10, // 52: barnabas.v1.ShareService.ShareConsume:output_type -> barnabas.v1.ShareConsumeResponse
-	17, // 53: barnabas.v1.ShareService.ListShareGroups:output_type -> barnabas.v1.ListShareGroupsResponse
-	20, // 54: barnabas.v1.ShareService.DescribeShareGroups:output_type -> barnabas.v1.DescribeShareGroupsResponse
-	26, // 55: barnabas.v1.ShareService.AlterShareGroupOffsets:output_type -> barnabas.v1.AlterShareGroupOffsetsResponse
-	28, // 56: barnabas.v1.ShareService.AlterShareGroupConfig:output_type -> barnabas.v1.AlterShareGroupConfigResponse
-	30, // 57: barnabas.v1.ShareService.DeleteShareGroups:output_type -> barnabas.v1.DeleteShareGroupsResponse
-	33, // 58: barnabas.v1.ShareService.ReadShareGroupState:output_type -> barnabas.v1.ReadShareGroupStateResponse
-	39, // 59: barnabas.v1.ShareService.WriteShareGroupState:output_type -> barnabas.v1.WriteShareGroupStateResponse
-	52, // [52:60] is the sub-list for method output_type
-	44, // [44:52] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	10, // 11: barnabas.v1.ShareAcknowledge.more:type_name -> barnabas.v1.ShareAcknowledgements
+	9,  // 12: barnabas.v1.ShareAcknowledgements.acknowledgements:type_name -> barnabas.v1.ShareAcknowledge
+	12, // 13: barnabas.v1.ShareConsumeResponse.started:type_name -> barnabas.v1.ShareStarted
+	13, // 14: barnabas.v1.ShareConsumeResponse.records:type_name -> barnabas.v1.SharedRecords
+	15, // 15: barnabas.v1.ShareConsumeResponse.acknowledged:type_name -> barnabas.v1.ShareAcknowledged
+	14, // 16: barnabas.v1.SharedRecords.records:type_name -> barnabas.v1.SharedRecord
+	58, // 17: barnabas.v1.SharedRecord.record:type_name -> barnabas.v1.ConsumedRecord
+	59, // 18: barnabas.v1.ShareAcknowledged.error:type_name -> barnabas.v1.Error
+	16, // 19: barnabas.v1.ShareAcknowledged.more:type_name -> barnabas.v1.ShareAcknowledgementResults
+	15, // 20: barnabas.v1.ShareAcknowledgementResults.results:type_name -> barnabas.v1.ShareAcknowledged
+	19, // 21: barnabas.v1.ListShareGroupsResponse.groups:type_name -> barnabas.v1.ListedShareGroup
+	59, // 22: barnabas.v1.ListShareGroupsResponse.errors:type_name -> barnabas.v1.Error
+	22, // 23: barnabas.v1.DescribeShareGroupsResponse.groups:type_name -> barnabas.v1.DescribedShareGroup
+	8,  // 24: barnabas.v1.DescribedShareGroup.settings:type_name -> barnabas.v1.ShareGroupSettings
+	23, // 25: barnabas.v1.DescribedShareGroup.members:type_name -> barnabas.v1.ShareGroupMember
+	24, // 26: barnabas.v1.DescribedShareGroup.partitions:type_name -> barnabas.v1.ShareGroupPartition
+	59, // 27: barnabas.v1.DescribedShareGroup.error:type_name -> barnabas.v1.Error
+	8,  // 28: barnabas.v1.DescribedShareGroup.config:type_name -> barnabas.v1.ShareGroupSettings
+	26, // 29: barnabas.v1.AlterShareGroupOffsetsRequest.offsets:type_name -> barnabas.v1.ShareGroupOffset
+	59, // 30: barnabas.v1.AlterShareGroupOffsetsResponse.error:type_name -> barnabas.v1.Error
+	8,  // 31: barnabas.v1.AlterShareGroupConfigRequest.config:type_name -> barnabas.v1.ShareGroupSettings
+	59, // 32: barnabas.v1.AlterShareGroupConfigResponse.error:type_name -> barnabas.v1.Error
+	32, // 33: barnabas.v1.DeleteShareGroupsResponse.groups:type_name -> barnabas.v1.DeletedShareGroup
+	59, // 34: barnabas.v1.DeletedShareGroup.error:type_name -> barnabas.v1.Error
+	35, // 35: barnabas.v1.ReadShareGroupStateResponse.state:type_name -> barnabas.v1.ShareGroupState
+	59, // 36: barnabas.v1.ReadShareGroupStateResponse.error:type_name -> barnabas.v1.Error
+	8,  // 37: barnabas.v1.ShareGroupState.settings:type_name -> barnabas.v1.ShareGroupSettings
+	8,  // 38: barnabas.v1.ShareGroupState.config:type_name -> barnabas.v1.ShareGroupSettings
+	36, // 39: barnabas.v1.ShareGroupState.partitions:type_name -> barnabas.v1.ShareGroupPartitionState
+	39, // 40: barnabas.v1.ShareGroupPartitionState.pages:type_name -> barnabas.v1.ShareGroupPage
+	37, // 41: barnabas.v1.ShareGroupPartitionState.redriven:type_name -> barnabas.v1.RedrivenRecords
+	38, // 42: barnabas.v1.RedrivenRecords.records:type_name -> barnabas.v1.RedrivenRecord
+	45, // 43: barnabas.v1.RedrivenRecord.dead_letter:type_name -> barnabas.v1.DeadLetterPosition
+	40, // 44: barnabas.v1.RedrivenRecord.tried:type_name -> barnabas.v1.ShareGroupTry
+	40, // 45: barnabas.v1.ShareGroupPage.tries:type_name -> barnabas.v1.ShareGroupTry
+	35, // 46: barnabas.v1.WriteShareGroupStateRequest.state:type_name -> barnabas.v1.ShareGroupState
+	59, // 47: barnabas.v1.WriteShareGroupStateResponse.error:type_name -> barnabas.v1.Error
+	59, // 48: barnabas.v1.PauseShareGroupResponse.error:type_name -> barnabas.v1.Error
+	48, // 49: barnabas.v1.ListDeadLettersResponse.dead_letters:type_name -> barnabas.v1.DeadLetter
+	59, // 50: barnabas.v1.ListDeadLettersResponse.error:type_name -> barnabas.v1.Error
+	45, // 51: barnabas.v1.DeadLetter.position:type_name -> barnabas.v1.DeadLetterPosition
+	60, // 52: barnabas.v1.DeadLetter.headers:type_name -> barnabas.v1.Header
+	45, // 53: barnabas.v1.DeadLetterSelection.positions:type_name -> barnabas.v1.DeadLetterPosition
+	49, // 54: barnabas.v1.RedriveDeadLettersRequest.selection:type_name -> barnabas.v1.DeadLetterSelection
+	54, // 55: barnabas.v1.RedriveDeadLettersResponse.skipped:type_name -> barnabas.v1.SkippedDeadLetter
+	59, // 56: barnabas.v1.RedriveDeadLettersResponse.error:type_name -> barnabas.v1.Error
+	49, // 57: barnabas.v1.DiscardDeadLettersRequest.selection:type_name -> barnabas.v1.DeadLetterSelection
+	54, // 58: barnabas.v1.DiscardDeadLettersResponse.skipped:type_name -> barnabas.v1.SkippedDeadLetter
+	59, // 59: barnabas.v1.DiscardDeadLettersResponse.error:type_name -> barnabas.v1.Error
+	45, // 60: barnabas.v1.SkippedDeadLetter.position:type_name -> barnabas.v1.DeadLetterPosition
+	3,  // 61: barnabas.v1.SkippedDeadLetter.reason:type_name -> barnabas.v1.DeadLetterSkipReason
+	4,  // 62: barnabas.v1.ShareService.ShareConsume:input_type -> barnabas.v1.ShareConsumeRequest
+	17, // 63: barnabas.v1.ShareService.ListShareGroups:input_type -> barnabas.v1.ListShareGroupsRequest
+	20, // 64: barnabas.v1.ShareService.DescribeShareGroups:input_type -> barnabas.v1.DescribeShareGroupsRequest
+	25, // 65: barnabas.v1.ShareService.AlterShareGroupOffsets:input_type -> barnabas.v1.AlterShareGroupOffsetsRequest
+	28, // 66: barnabas.v1.ShareService.AlterShareGroupConfig:input_type -> barnabas.v1.AlterShareGroupConfigRequest
+	30, // 67: barnabas.v1.ShareService.DeleteShareGroups:input_type -> barnabas.v1.DeleteShareGroupsRequest
+	33, // 68: barnabas.v1.ShareService.ReadShareGroupState:input_type -> barnabas.v1.ReadShareGroupStateRequest
+	41, // 69: barnabas.v1.ShareService.WriteShareGroupState:input_type -> barnabas.v1.WriteShareGroupStateRequest
+	43, // 70: barnabas.v1.ShareService.PauseShareGroup:input_type -> barnabas.v1.PauseShareGroupRequest
+	46, // 71: barnabas.v1.ShareService.ListDeadLetters:input_type -> barnabas.v1.ListDeadLettersRequest
+	50, // 72: barnabas.v1.ShareService.RedriveDeadLetters:input_type -> barnabas.v1.RedriveDeadLettersRequest
+	52, // 73: barnabas.v1.ShareService.DiscardDeadLetters:input_type -> barnabas.v1.DiscardDeadLettersRequest
+	11, // 74: barnabas.v1.ShareService.ShareConsume:output_type -> barnabas.v1.ShareConsumeResponse
+	18, // 75: barnabas.v1.ShareService.ListShareGroups:output_type -> barnabas.v1.ListShareGroupsResponse
+	21, // 76: barnabas.v1.ShareService.DescribeShareGroups:output_type -> barnabas.v1.DescribeShareGroupsResponse
+	27, // 77: barnabas.v1.ShareService.AlterShareGroupOffsets:output_type -> barnabas.v1.AlterShareGroupOffsetsResponse
+	29, // 78: barnabas.v1.ShareService.AlterShareGroupConfig:output_type -> barnabas.v1.AlterShareGroupConfigResponse
+	31, // 79: barnabas.v1.ShareService.DeleteShareGroups:output_type -> barnabas.v1.DeleteShareGroupsResponse
+	34, // 80: barnabas.v1.ShareService.ReadShareGroupState:output_type -> barnabas.v1.ReadShareGroupStateResponse
+	42, // 81: barnabas.v1.ShareService.WriteShareGroupState:output_type -> barnabas.v1.WriteShareGroupStateResponse
+	44, // 82: barnabas.v1.ShareService.PauseShareGroup:output_type -> barnabas.v1.PauseShareGroupResponse
+	47, // 83: barnabas.v1.ShareService.ListDeadLetters:output_type -> barnabas.v1.ListDeadLettersResponse
+	51, // 84: barnabas.v1.ShareService.RedriveDeadLetters:output_type -> barnabas.v1.RedriveDeadLettersResponse
+	53, // 85: barnabas.v1.ShareService.DiscardDeadLetters:output_type -> barnabas.v1.DiscardDeadLettersResponse
+	74, // [74:86] is the sub-list for method output_type
+	62, // [62:74] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_share_service_proto_init() }
@@ -3081,13 +4308,17 @@ func file_barnabas_v1_share_service_proto_init() {
 	file_barnabas_v1_share_service_proto_msgTypes[8].OneofWrappers = []any{}
 	file_barnabas_v1_share_service_proto_msgTypes[11].OneofWrappers = []any{}
 	file_barnabas_v1_share_service_proto_msgTypes[31].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[32].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[36].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[42].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[44].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_share_service_proto_rawDesc), len(file_barnabas_v1_share_service_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   37,
+			NumEnums:      4,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -27,6 +27,10 @@ const (
 	ShareService_DeleteShareGroups_FullMethodName      = "/barnabas.v1.ShareService/DeleteShareGroups"
 	ShareService_ReadShareGroupState_FullMethodName    = "/barnabas.v1.ShareService/ReadShareGroupState"
 	ShareService_WriteShareGroupState_FullMethodName   = "/barnabas.v1.ShareService/WriteShareGroupState"
+	ShareService_PauseShareGroup_FullMethodName        = "/barnabas.v1.ShareService/PauseShareGroup"
+	ShareService_ListDeadLetters_FullMethodName        = "/barnabas.v1.ShareService/ListDeadLetters"
+	ShareService_RedriveDeadLetters_FullMethodName     = "/barnabas.v1.ShareService/RedriveDeadLetters"
+	ShareService_DiscardDeadLetters_FullMethodName     = "/barnabas.v1.ShareService/DiscardDeadLetters"
 )
 
 // ShareServiceClient is the client API for ShareService service.
@@ -59,6 +63,15 @@ type ShareServiceClient interface {
 	// Imports delivery state into a group that has no consumers, so that it continues where another group left off.
 	// Partitions that are not listed are unchanged.
 	WriteShareGroupState(ctx context.Context, in *WriteShareGroupStateRequest, opts ...grpc.CallOption) (*WriteShareGroupStateResponse, error)
+	// Pauses or resumes deliveries, and leaves the rest of the group's configuration unchanged.
+	PauseShareGroup(ctx context.Context, in *PauseShareGroupRequest, opts ...grpc.CallOption) (*PauseShareGroupResponse, error)
+	// Lists one page of a group's dead letters that have not been redriven or discarded.
+	ListDeadLetters(ctx context.Context, in *ListDeadLettersRequest, opts ...grpc.CallOption) (*ListDeadLettersResponse, error)
+	// Delivers dead letters to their group again, under their original topic, partition and offset. No topic is written
+	// to, so other consumers see no duplicate. Repeated and concurrent calls redrive each dead letter once.
+	RedriveDeadLetters(ctx context.Context, in *RedriveDeadLettersRequest, opts ...grpc.CallOption) (*RedriveDeadLettersResponse, error)
+	// Closes dead letters without delivering them. They remain in the dead letter topic until retention deletes them.
+	DiscardDeadLetters(ctx context.Context, in *DiscardDeadLettersRequest, opts ...grpc.CallOption) (*DiscardDeadLettersResponse, error)
 }
 
 type shareServiceClient struct {
@@ -152,6 +165,46 @@ func (c *shareServiceClient) WriteShareGroupState(ctx context.Context, in *Write
 	return out, nil
 }
 
+func (c *shareServiceClient) PauseShareGroup(ctx context.Context, in *PauseShareGroupRequest, opts ...grpc.CallOption) (*PauseShareGroupResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PauseShareGroupResponse)
+	err := c.cc.Invoke(ctx, ShareService_PauseShareGroup_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *shareServiceClient) ListDeadLetters(ctx context.Context, in *ListDeadLettersRequest, opts ...grpc.CallOption) (*ListDeadLettersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListDeadLettersResponse)
+	err := c.cc.Invoke(ctx, ShareService_ListDeadLetters_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *shareServiceClient) RedriveDeadLetters(ctx context.Context, in *RedriveDeadLettersRequest, opts ...grpc.CallOption) (*RedriveDeadLettersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RedriveDeadLettersResponse)
+	err := c.cc.Invoke(ctx, ShareService_RedriveDeadLetters_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *shareServiceClient) DiscardDeadLetters(ctx context.Context, in *DiscardDeadLettersRequest, opts ...grpc.CallOption) (*DiscardDeadLettersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DiscardDeadLettersResponse)
+	err := c.cc.Invoke(ctx, ShareService_DiscardDeadLetters_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ShareServiceServer is the server API for ShareService service.
 // All implementations must embed UnimplementedShareServiceServer
 // for forward compatibility.
@@ -182,6 +235,15 @@ type ShareServiceServer interface {
 	// Imports delivery state into a group that has no consumers, so that it continues where another group left off.
 	// Partitions that are not listed are unchanged.
 	WriteShareGroupState(context.Context, *WriteShareGroupStateRequest) (*WriteShareGroupStateResponse, error)
+	// Pauses or resumes deliveries, and leaves the rest of the group's configuration unchanged.
+	PauseShareGroup(context.Context, *PauseShareGroupRequest) (*PauseShareGroupResponse, error)
+	// Lists one page of a group's dead letters that have not been redriven or discarded.
+	ListDeadLetters(context.Context, *ListDeadLettersRequest) (*ListDeadLettersResponse, error)
+	// Delivers dead letters to their group again, under their original topic, partition and offset. No topic is written
+	// to, so other consumers see no duplicate. Repeated and concurrent calls redrive each dead letter once.
+	RedriveDeadLetters(context.Context, *RedriveDeadLettersRequest) (*RedriveDeadLettersResponse, error)
+	// Closes dead letters without delivering them. They remain in the dead letter topic until retention deletes them.
+	DiscardDeadLetters(context.Context, *DiscardDeadLettersRequest) (*DiscardDeadLettersResponse, error)
 	mustEmbedUnimplementedShareServiceServer()
 }
 
@@ -215,6 +277,18 @@ func (UnimplementedShareServiceServer) ReadShareGroupState(context.Context, *Rea
 }
 func (UnimplementedShareServiceServer) WriteShareGroupState(context.Context, *WriteShareGroupStateRequest) (*WriteShareGroupStateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WriteShareGroupState not implemented")
+}
+func (UnimplementedShareServiceServer) PauseShareGroup(context.Context, *PauseShareGroupRequest) (*PauseShareGroupResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PauseShareGroup not implemented")
+}
+func (UnimplementedShareServiceServer) ListDeadLetters(context.Context, *ListDeadLettersRequest) (*ListDeadLettersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListDeadLetters not implemented")
+}
+func (UnimplementedShareServiceServer) RedriveDeadLetters(context.Context, *RedriveDeadLettersRequest) (*RedriveDeadLettersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RedriveDeadLetters not implemented")
+}
+func (UnimplementedShareServiceServer) DiscardDeadLetters(context.Context, *DiscardDeadLettersRequest) (*DiscardDeadLettersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DiscardDeadLetters not implemented")
 }
 func (UnimplementedShareServiceServer) mustEmbedUnimplementedShareServiceServer() {}
 func (UnimplementedShareServiceServer) testEmbeddedByValue()                      {}
@@ -370,6 +444,78 @@ func _ShareService_WriteShareGroupState_Handler(srv interface{}, ctx context.Con
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ShareService_PauseShareGroup_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PauseShareGroupRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ShareServiceServer).PauseShareGroup(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ShareService_PauseShareGroup_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ShareServiceServer).PauseShareGroup(ctx, req.(*PauseShareGroupRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ShareService_ListDeadLetters_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListDeadLettersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ShareServiceServer).ListDeadLetters(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ShareService_ListDeadLetters_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ShareServiceServer).ListDeadLetters(ctx, req.(*ListDeadLettersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ShareService_RedriveDeadLetters_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RedriveDeadLettersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ShareServiceServer).RedriveDeadLetters(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ShareService_RedriveDeadLetters_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ShareServiceServer).RedriveDeadLetters(ctx, req.(*RedriveDeadLettersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ShareService_DiscardDeadLetters_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DiscardDeadLettersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ShareServiceServer).DiscardDeadLetters(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ShareService_DiscardDeadLetters_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ShareServiceServer).DiscardDeadLetters(ctx, req.(*DiscardDeadLettersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // ShareService_ServiceDesc is the grpc.ServiceDesc for ShareService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -404,6 +550,22 @@ var ShareService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "WriteShareGroupState",
 			Handler:    _ShareService_WriteShareGroupState_Handler,
+		},
+		{
+			MethodName: "PauseShareGroup",
+			Handler:    _ShareService_PauseShareGroup_Handler,
+		},
+		{
+			MethodName: "ListDeadLetters",
+			Handler:    _ShareService_ListDeadLetters_Handler,
+		},
+		{
+			MethodName: "RedriveDeadLetters",
+			Handler:    _ShareService_RedriveDeadLetters_Handler,
+		},
+		{
+			MethodName: "DiscardDeadLetters",
+			Handler:    _ShareService_DiscardDeadLetters_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -63,9 +63,24 @@ export { QUEUE_HEADERS } from './queue/queue-records.js';
 export type { QueueMessage, QueueRecord } from './queue/queue-records.js';
 export { ShareGroupAdmin } from './admin/share-group-admin.js';
 export { readShareGroupState, writeShareGroupState } from './admin/share-group-state.js';
+export {
+  discardDeadLetters,
+  listDeadLetters,
+  pauseShareGroup,
+  redriveDeadLetters,
+  resumeShareGroup,
+} from './admin/share-operations.js';
+export type { DeadLetter, ListDeadLettersOptions, RedriveOptions } from './admin/share-operations.js';
+export type {
+  DeadLetterPosition,
+  DeadLetterResult,
+  DeadLetterSelection,
+  SkippedDeadLetter,
+} from './admin/share-letter-pages.js';
 export type { ShareGroupState } from './admin/share-group-state.js';
 export type {
   ShareGroupConfig,
+  ShareGroupControls,
   ShareGroupDescription,
   ShareGroupListing,
   ShareGroupMemberDescription,

@@ -105,6 +105,9 @@ export async function positionsOf(admin: Admin, topics: ReadonlySet<string>): Pr
   return groups;
 }
 
+const isPlainSetting = (entry: [string, unknown]): entry is [string, string | number] =>
+  typeof entry[1] === 'string' || typeof entry[1] === 'number';
+
 /** Share group state, limited to the topics in the backup. */
 export async function shareGroupsOf(admin: Admin, topics: ReadonlySet<string>): Promise<ClusterState['shareGroups']> {
   const groups = admin.shareGroups();
@@ -115,8 +118,11 @@ export async function shareGroupsOf(admin: Admin, topics: ReadonlySet<string>): 
       const partitions = state.partitions.filter(({ topic }) => topics.has(topic));
       return {
         groupId,
-        config: { ...config },
-        starts: partitions.map(({ topic, partition, startOffset }) => ({ topic, partition, startOffset })),
+        // Earlier releases cannot parse the other settings, which are also in `state`.
+        config: Object.fromEntries(Object.entries(config).filter(isPlainSetting)),
+        starts: partitions
+          .filter(({ deadLetters }) => deadLetters !== true)
+          .map(({ topic, partition, startOffset }) => ({ topic, partition, startOffset })),
         state: Buffer.from(v1.ShareGroupState.encode({ ...state, partitions }).finish()).toString('base64'),
       };
     }),
@@ -184,8 +190,9 @@ const RECORDS_PER_PAGE = 256;
 /** The number of a queue's records in these topics that are finished, although an earlier one is not. */
 export function finishedAhead(state: string, topics: ReadonlySet<string>): number {
   let finished = 0;
-  for (const { topic, startOffset, pages } of v1.ShareGroupState.decode(Buffer.from(state, 'base64')).partitions) {
-    for (const { page, finished: bitmap } of topics.has(topic) ? pages : []) {
+  for (const { topic, startOffset, pages, deadLetters } of v1.ShareGroupState.decode(Buffer.from(state, 'base64'))
+    .partitions) {
+    for (const { page, finished: bitmap } of topics.has(topic) && deadLetters !== true ? pages : []) {
       for (let bit = Math.max(0, startOffset - page * RECORDS_PER_PAGE); bit < bitmap.length * 8; bit++)
         finished += ((bitmap[bit >> 3] ?? 0) >> (bit & 7)) & 1;
     }
@@ -206,7 +213,12 @@ export async function restoreShareGroups(
   for (const { groupId, config, starts, state } of shareGroups) {
     if (state !== undefined) {
       const read = v1.ShareGroupState.decode(Buffer.from(state, 'base64'));
-      const partitions = read.partitions.filter(({ topic }) => topics.has(topic));
+      const partitions = read.partitions
+        .filter(({ topic }) => topics.has(topic))
+        .map((partition) => {
+          const records = partition.redriven?.records.filter(({ deadLetterTopic }) => topics.has(deadLetterTopic));
+          return { ...partition, redriven: records && { records } };
+        });
       await writeShareGroupState(admin, { ...read, partitions, mirrored: true });
       continue;
     }

@@ -34,6 +34,7 @@ const TRANSACTION_WRITES: WriteTargets<v1.TransactionServiceDefinition> = {
 const SHARE_WRITES: WriteTargets<v1.ShareServiceDefinition> = {
   alterShareGroupOffsets: ({ groupId }) => [{ resource: groupId, parts: ['offsets'] }],
   alterShareGroupConfig: ({ groupId }) => [{ resource: groupId, parts: ['config'] }],
+  pauseShareGroup: ({ groupId }) => [{ resource: groupId, parts: ['config'] }],
   writeShareGroupState: ({ state }) => [{ resource: state?.groupId ?? '', parts: ['offsets'] }],
   deleteShareGroups: wholeGroups,
 };

@@ -143,7 +143,13 @@ function asMirrored(
       partition.topicId === '' ? source.name === partition.topic : source.topicId === partition.topicId,
     );
     if (pair === undefined || pair.mirror.partitions.length <= partition.partition) return [];
-    return [{ ...partition, topic: pair.mirror.name, topicId: pair.mirror.id }];
+    // A redriven record is only a pointer to its dead letter, so it needs a mirror of the dead letter topic.
+    const records = (partition.redriven?.records ?? []).flatMap((record) => {
+      const mirror = pairs.find(({ source }) => source.name === record.deadLetterTopic)?.mirror;
+      return mirror?.partitions[record.deadLetter?.partition ?? 0] ? [{ ...record, deadLetterTopic: mirror.name }] : [];
+    });
+    const redriven = records.length === 0 ? undefined : { records };
+    return [{ ...partition, redriven, topic: pair.mirror.name, topicId: pair.mirror.id }];
   });
 }
 

@@ -24,3 +24,4 @@ export { ReplicaPublisher } from '../replicas/replica-publisher.js';
 export { BrokerMetrics } from '../metrics/broker-metrics.js';
 export type { ReplicaDriver, ReplicaPartition } from '../replicas/replica-driver.js';
 export { TopicConfigs } from '../metadata/topic-configs.js';
+export type { OpenLetters } from '../share/open-letters.js';

@@ -1,9 +1,10 @@
-/** Assembles the broker's share group coordinator and its dead letter producer. */
+/** Assembles the broker's share group coordinator and its producers. */
 import { Producer } from '@barnabas/client';
+import type { ProducerOptions } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { ServerEnvironment } from '@barnabas/rpc';
 import type { BrokerConfig } from '../config.js';
-import type { SendDeadLetter } from './dead-letters.js';
+import type { SendRecord } from './dead-letters.js';
 import { ShareCoordinator } from './share-coordinator.js';
 import type { ShareCoordinatorOptions } from './share-coordinator.js';
 
@@ -15,9 +16,11 @@ export interface Shares {
 
 export function makeShares(
   config: BrokerConfig,
-  options: Omit<ShareCoordinatorOptions, 'defaults' | 'sendDeadLetter'>,
+  options: Omit<ShareCoordinatorOptions, 'defaults' | 'sendDeadLetter' | 'sendReply'>,
 ): Shares {
-  const deadLetters = new DeadLetterProducer(options.router);
+  const deadLetters = new LazyProducer(options.router, {});
+  // A separate buffer, so that a reply topic that rejects writes cannot hold up dead letters.
+  const replies = new LazyProducer(options.router, { allowAutoCreateTopics: false, maxBlockMs: REPLY_TOPIC_WAIT_MS });
   const coordinator = new ShareCoordinator({
     ...options,
     defaults: {
@@ -40,8 +43,13 @@ export function makeShares(
       },
     },
     sendDeadLetter: deadLetters.send,
+    sendReply: replies.send,
   });
-  return { coordinator, close: () => deadLetters.close() };
+  const close = (): void => {
+    deadLetters.close();
+    replies.close();
+  };
+  return { coordinator, close };
 }
 
 /** The largest request that a producer can send. The topic's max.message.bytes still applies. */
@@ -49,19 +57,25 @@ const MAX_REQUEST_BYTES = 15 * 1024 * 1024;
 /** Larger records may have fitted into their topic only because they were compressed. */
 const COMPRESS_ABOVE_BYTES = 512 * 1024;
 
-/** Creates its producers lazily, for the first dead letter. */
-class DeadLetterProducer {
+/** How long to wait for a reply topic that this broker does not know yet. */
+const REPLY_TOPIC_WAIT_MS = 2_000;
+
+/** Creates its producers for the first record. */
+class LazyProducer {
   readonly #producers = new Map<'none' | 'gzip', Producer>();
 
-  constructor(private readonly router: ClusterRouter<ServerEnvironment>) {}
+  constructor(
+    private readonly router: ClusterRouter<ServerEnvironment>,
+    private readonly options: ProducerOptions,
+  ) {}
 
-  readonly send: SendDeadLetter = async (topic, { key = null, value = null, headers }, more, partition) => {
+  readonly send: SendRecord = async (topic, { key = null, value = null, headers }, partition) => {
     const compressionType = (value?.length ?? 0) > COMPRESS_ABOVE_BYTES ? 'gzip' : 'none';
     const producer =
       this.#producers.get(compressionType) ??
-      new Producer(this.router, { lingerMs: 0, compressionType, maxRequestSize: MAX_REQUEST_BYTES });
+      new Producer(this.router, { ...this.options, lingerMs: 0, compressionType, maxRequestSize: MAX_REQUEST_BYTES });
     this.#producers.set(compressionType, producer);
-    const all = [...headers, ...more].map((header) => ({ key: header.key, value: header.value ?? null }));
+    const all = headers.map((header) => ({ key: header.key, value: header.value ?? null }));
     await producer.send({ topic, key, value, headers: all, ...(partition === undefined ? {} : { partition }) });
   };
 

@@ -1,133 +1,67 @@
 /**
- * Writes given-up records to their group's dead letter topic, and only then marks them as finished, so a record is
- * never missing from both. If the coordinator fails in between, its successor writes the record again, which may
- * duplicate it.
+ * Writes given-up records to their group's dead letter topic (see abandoned-writes.ts).
  *
  * Also rewrites records that retention would delete before their next delivery. They are appended to their own topic
  * and wait there.
  */
-import type { Logger, Timer, Timers } from '@barnabas/common';
-import { InvariantError } from '@barnabas/common';
+import type { Logger } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
+import type { AbandonedWriter } from './abandoned-writes.js';
+import { isStillAbandoned } from './core/index.js';
 import type { DeadLetter, SharePartitionId, ShareShard } from './core/index.js';
-import type { RecordLookup } from './record-lookup.js';
+import { toLetter, toReference } from './letter-format.js';
+import type { QueuedRecords } from './queued-records.js';
 import { toWaiting } from './record-conversion.js';
 import type { RereadMemory } from './reread-memory.js';
+import type { Decide } from './retrying-writes.js';
 
 /** Appends a record to a topic. Resolves once all in-sync replicas have acknowledged it. */
-export type SendDeadLetter = (
+export type SendRecord = (
   topic: string,
-  record: v1.ConsumedRecord,
-  headers: readonly v1.Header[],
+  record: Pick<v1.ConsumedRecord, 'key' | 'value' | 'headers'>,
   partition?: number,
 ) => Promise<void>;
 
-export interface DeadLetterOptions {
+export interface AbandonedWriterOptions {
   readonly shard: ShareShard;
-  /** Returns up to `max` dead letters once their state is committed. Otherwise a record could be dead and accepted. */
-  readonly deadLetters: (max: number) => Promise<readonly DeadLetter[]>;
-  readonly lookup: RecordLookup;
-  readonly memory: RereadMemory;
-  readonly send: SendDeadLetter;
-  readonly markDeadLettered: (sharePartition: SharePartitionId, offsets: readonly number[]) => Promise<void>;
+  /** Resolves once the decision is committed. */
+  readonly request: <T>(decide: Decide<T>) => Promise<T>;
+  readonly records: QueuedRecords;
+  readonly send: SendRecord;
   readonly image: () => MetadataImage;
-  readonly timers: Timers;
   readonly logger: Logger;
-  readonly onFault: (fault: Error) => void;
 }
 
-/** The same header names as in Kafka. */
-const DEAD_LETTER_HEADERS = {
-  topic: '__dlq.errors.topic',
-  partition: '__dlq.errors.partition',
-  offset: '__dlq.errors.offset',
-  group: '__dlq.errors.group',
-  deliveries: '__dlq.errors.delivery.count',
-  message: '__dlq.errors.message',
-  /** Not in Kafka: why the dead letter lacks the record's key, value and headers. */
-  omitted: '__dlq.errors.omitted',
-} as const;
-
 const MAX_BATCH_RECORDS = 500;
-/** For each group. */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024;
 /** The assumed size of the records in a partition that this coordinator has not read. */
 const UNKNOWN_RECORD_BYTES = 1024 * 1024;
-const RETRY_MS = 1_000;
 
-export class DeadLetters {
-  #isWriting = false;
-  #isStopped = false;
-  #isDue = false;
-  #isFailing = false;
-  #retry: Timer | undefined;
+export class DeadLetters implements AbandonedWriter {
+  constructor(private readonly options: AbandonedWriterOptions & { readonly memory: RereadMemory }) {}
 
-  constructor(private readonly options: DeadLetterOptions) {}
-
-  /** Checks for dead letters and writes them. */
-  poll(): void {
-    this.#isDue = true;
-    if (this.#isWriting || this.#isStopped) return;
-    this.#isWriting = true;
-    this.#write()
-      .then(() => {
-        this.#isFailing = false;
-      })
-      .catch((error: unknown) => {
-        if (error instanceof InvariantError) this.options.onFault(error);
-        if (!this.#isFailing && !this.#isStopped) {
-          this.options.logger.warn('Failed to write dead letters; retrying every second', {
-            error,
-            action: 'check that the dead letter topic exists and accepts writes',
-          });
-        }
-        this.#isFailing = true;
-        this.#isDue = false;
-        if (!this.#isStopped) this.#retry = this.options.timers.after(RETRY_MS, () => this.poll());
-      })
-      .finally(() => {
-        this.#isWriting = false;
-        if (this.#isDue) this.poll();
-      });
+  /** The letters' sizes are not stored, so each counts as its partition's largest record. */
+  async next(groupId: string): ReturnType<AbandonedWriter['next']> {
+    const all = await this.options.request((shard, _now, image) => ({
+      records: [],
+      response: shard.deadLetters(MAX_BATCH_RECORDS, image, groupId),
+    }));
+    let bytes = 0;
+    const letters = all.filter(({ sharePartition }) => {
+      const fits = bytes < MAX_BATCH_BYTES;
+      bytes += this.#recordBytes(sharePartition);
+      return fits;
+    });
+    return { letters, hasMore: all.length === MAX_BATCH_RECORDS || letters.length < all.length };
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#retry?.cancel();
-  }
-
-  async #write(): Promise<void> {
-    // Let the caller's turn finish first.
-    await Promise.resolve();
-    while (this.#isDue && !this.#isStopped) {
-      this.#isDue = false;
-      const byPartition = new Map<SharePartitionId, DeadLetter[]>();
-      const letters = await this.options.deadLetters(MAX_BATCH_RECORDS);
-      const batch = this.#withinSizeLimit(letters);
-      for (const letter of batch) {
-        const group = byPartition.get(letter.sharePartition);
-        if (group === undefined) byPartition.set(letter.sharePartition, [letter]);
-        else group.push(letter);
-      }
-      if (letters.length === MAX_BATCH_RECORDS || batch.length < letters.length) this.#isDue = true;
-      const results = await Promise.allSettled(
-        [...byPartition].map(([sharePartition, letters]) => this.#writeDeadLetters(sharePartition, letters)),
-      );
-      const failed = results.find(({ status }) => status === 'rejected') as PromiseRejectedResult | undefined;
-      if (failed !== undefined) throw failed.reason;
-    }
-  }
-
-  /** The first letters of each group. Their sizes are not stored, so each counts as its partition's largest record. */
-  #withinSizeLimit(letters: readonly DeadLetter[]): DeadLetter[] {
-    const bytesByGroup = new Map<string, number>();
-    return letters.filter(({ sharePartition }) => {
-      const { groupId } = sharePartition;
-      const bytes = bytesByGroup.get(groupId) ?? 0;
-      bytesByGroup.set(groupId, bytes + this.#recordBytes(sharePartition));
-      return bytes < MAX_BATCH_BYTES;
+  warn(groupId: string, error: unknown): void {
+    this.options.logger.warn('Failed to write dead letters; retrying every second', {
+      groupId,
+      error,
+      action: 'check that the dead letter topic exists and accepts writes',
     });
   }
 
@@ -135,17 +69,17 @@ export class DeadLetters {
     return this.options.shard.group(groupId)?.partition(topicId, partition)?.maxRecordBytes || UNKNOWN_RECORD_BYTES;
   }
 
-  async #writeDeadLetters(sharePartition: SharePartitionId, letters: readonly DeadLetter[]): Promise<void> {
-    const { shard, lookup, send, markDeadLettered, image } = this.options;
+  async write(sharePartition: SharePartitionId, letters: readonly DeadLetter[]): Promise<void> {
+    const { shard, records, send, request, memory } = this.options;
     const { groupId, topicId, partition } = sharePartition;
-    const deadLetterTopic = shard.group(groupId)?.settings.deadLetterTopic ?? '';
-    const topic = image().topics.withId(topicId)?.name;
-    const offsets = letters.map(({ offset }) => offset);
+    const group = shard.group(groupId);
+    const deadLetterTopic = group?.settings.deadLetterTopic ?? '';
+    const source = group?.partition(topicId, partition);
     const wanted = letters.filter(({ dueMs }) => dueMs > 0 || deadLetterTopic !== '');
-    if (wanted.length > 0 && topic !== undefined) {
-      await this.options.memory.during(wanted.length * this.#recordBytes(sharePartition), async () => {
-        const result = await lookup.find(
-          { topic, topicId, partition },
+    if (wanted.length > 0 && source !== undefined && records.topicOf(source) !== '') {
+      await memory.during(wanted.length * this.#recordBytes(sharePartition), async () => {
+        const result = await records.find(
+          source,
           wanted.map(({ offset }) => offset),
         );
         await Promise.all(
@@ -153,22 +87,21 @@ export class DeadLetters {
             const record = result.get(letter.offset);
             if (record === undefined) return;
             if (letter.dueMs > 0 && record.error === undefined) {
-              await send(topic, toWaiting(record, { ...letter, groupId }), [], partition);
-            } else if (deadLetterTopic !== '')
-              await this.#sendLetter(deadLetterTopic, record, headersOf(letter, topic));
+              await send(record.topic, toWaiting(record, { ...letter, groupId }), partition);
+            } else if (deadLetterTopic !== '') await this.#sendLetter(deadLetterTopic, record, letter);
           }),
         );
       });
     }
-    await markDeadLettered(sharePartition, offsets);
+    await request(() => shard.markDeadLettered(sharePartition, stillAbandoned(shard, letters)));
   }
 
   /** A record that the topic cannot take is replaced by a reference to it, because retrying would hold up the others. */
-  async #sendLetter(topic: string, record: v1.ConsumedRecord, headers: readonly v1.Header[]): Promise<void> {
+  async #sendLetter(topic: string, record: v1.ConsumedRecord, letter: DeadLetter): Promise<void> {
     const { send, logger } = this.options;
     let reason = record.error?.message;
     try {
-      if (reason === undefined) return await send(topic, record, headers);
+      if (reason === undefined) return await send(topic, toLetter(record, letter));
     } catch (error) {
       if (!(error instanceof BarnabasError) || error.errorName !== 'MESSAGE_TOO_LARGE') throw error;
       reason = error.message;
@@ -179,20 +112,13 @@ export class DeadLetters {
       offset: record.offset,
       action: `read the record from its topic before retention deletes it, and raise max.message.bytes of ${topic}`,
     });
-    const key = Buffer.from(`${record.topic}-${record.partition}@${record.offset}`);
-    const omitted = { key: DEAD_LETTER_HEADERS.omitted, value: Buffer.from(reason) };
-    await send(topic, { ...record, key, value: Buffer.alloc(0), headers: [] }, [...headers, omitted]);
+    await send(topic, toReference(record, letter, reason));
   }
 }
 
-function headersOf({ sharePartition, offset, deliveries, deadReason }: DeadLetter, topic: string): v1.Header[] {
-  const entries: readonly (readonly [string, string])[] = [
-    [DEAD_LETTER_HEADERS.topic, topic],
-    [DEAD_LETTER_HEADERS.partition, String(sharePartition.partition)],
-    [DEAD_LETTER_HEADERS.offset, String(offset)],
-    [DEAD_LETTER_HEADERS.group, sharePartition.groupId],
-    [DEAD_LETTER_HEADERS.deliveries, String(deliveries)],
-    [DEAD_LETTER_HEADERS.message, deadReason],
-  ];
-  return entries.map(([key, value]) => ({ key, value: Buffer.from(value) }));
+/** The offsets of the letters that may be marked as written. */
+export function stillAbandoned(shard: ShareShard, letters: readonly DeadLetter[]): number[] {
+  return letters
+    .filter((letter) => isStillAbandoned(shard.group(letter.sharePartition.groupId), letter))
+    .map(({ offset }) => offset);
 }

@@ -9,11 +9,12 @@ import type { ReadAheadMemory, Steps } from '@barnabas/common';
 import { v1 } from '@barnabas/protocol';
 import type { BarnabasError, ConsumedChunk, Decompress } from '@barnabas/protocol';
 import type { ServerEnvironment } from '@barnabas/rpc';
-import type { SharePartition } from './core/index.js';
+import type { SharePartition, ShareSettings } from './core/index.js';
+import { withoutSpentState } from './delivery-headers.js';
 import { PartitionFetch, WINDOW_BYTES } from './partition-fetch.js';
 import type { GroupFetch } from './partition-fetch.js';
 import { RecordCache } from './record-cache.js';
-import { decodeBatches, isAddressedTo, mayDecodeSlowly, toReadRecord } from './record-conversion.js';
+import { decodeBatches, isAddressedTo, mayDecodeSlowly, passesFilter, toReadRecord } from './record-conversion.js';
 
 export interface ReadingPorts {
   readonly router: ClusterRouter<ServerEnvironment>;
@@ -48,6 +49,8 @@ export class PartitionReadAhead {
   /** The memory budget has reclaimed the data. Reading resumes when the partition has no record ready. */
   #isSuspended = false;
   #isClosed = false;
+  /** The message that is being decoded has records that are not for this group. */
+  #hasSkipped = false;
 
   constructor(
     readonly topic: string,
@@ -75,8 +78,9 @@ export class PartitionReadAhead {
     );
   }
 
-  /** Offers fetched records to the partition while it has capacity. */
-  feed(nowMs: number, ordersByKey: boolean): void {
+  /** Offers fetched records to the partition while it has capacity. Returns whether any were not for this group. */
+  feed(nowMs: number, settings: ShareSettings): boolean {
+    let hasSkipped = false;
     if (this.#cache.isFull && Math.abs(nowMs - this.#evictedAtMs) >= EVICTION_INTERVAL_MS) {
       this.#evictedAtMs = nowMs;
       // Evict records that expired or were accepted late, and therefore were never sent.
@@ -98,11 +102,17 @@ export class PartitionReadAhead {
       );
       const chunk = this.#isSliced ? this.#nextInTurn(this.#chunks) : this.#chunks.next();
       if (chunk === undefined) break;
-      if (chunk.done === true) this.#finishMessage(data, nowMs);
-      else this.#offer(chunk.value, nowMs, ordersByKey);
+      if (chunk.done !== true) {
+        this.#offer(chunk.value, nowMs, settings);
+        continue;
+      }
+      this.#finishMessage(data, nowMs);
+      hasSkipped ||= this.#hasSkipped;
+      this.#hasSkipped = false;
     }
     // The budget reclaims memory only after this turn, in which every partition may decompress a batch of 64 MiB.
     if (this.#cache.isOverdrawn) this.shrink();
+    return hasSkipped;
   }
 
   /** Returns undefined if this turn of the event loop has no time left. `onData` then announces the chunk. */
@@ -183,15 +193,22 @@ export class PartitionReadAhead {
     });
   }
 
-  #offer(chunk: ConsumedChunk, nowMs: number, ordersByKey: boolean): void {
+  #offer(chunk: ConsumedChunk, nowMs: number, { ordersByKey, filter }: ShareSettings): void {
     const { partition } = this;
-    const records = chunk.records.filter((record) => isAddressedTo(partition.sharePartition.groupId, record));
+    const { groupId } = partition.sharePartition;
+    const records = chunk.records
+      .map(withoutSpentState)
+      .filter((record) => isAddressedTo(groupId, record) && passesFilter(filter, record));
+    this.#hasSkipped ||= records.length < chunk.records.length;
     partition.offer(
       records.map((record) => toReadRecord(record, ordersByKey)),
       partition.readOffset,
       nowMs,
     );
-    for (const record of records) if (partition.find(record.offset) !== undefined) this.#cache.add(record);
+    for (const record of records) {
+      const entry = partition.find(record.offset);
+      if (entry !== undefined && entry.letterTimestampMs === undefined) this.#cache.add(record);
+    }
   }
 
   #finishMessage(data: FetchedData, nowMs: number): void {

@@ -1,16 +1,9 @@
 /** Converts log records into the forms that share groups use: records for consumers, and metadata for the shard. */
 import { murmur2, toPositive } from '@barnabas/client';
-import { DELIVER_AT_HEADER, consumedRecords, splitBatches } from '@barnabas/protocol';
+import { DELIVER_AT_HEADER, consumedRecords, matchesFilter, splitBatches } from '@barnabas/protocol';
 import type { ConsumedChunk, Decompress, v1 } from '@barnabas/protocol';
 import type { ReadRecord } from './core/index.js';
-
-/** The time from which a record must not be delivered: Unix milliseconds as text, as in DELIVER_AT_HEADER. */
-const EXPIRES_AT_HEADER = 'barnabas.expires.at.ms';
-
-/** On a redriven dead letter: the only group that receives it. */
-const GROUP_HEADER = 'barnabas.group.id';
-/** On a record that was rewritten to outlive retention: its earlier delivery count. */
-const DELIVERIES_HEADER = 'barnabas.delivery.count';
+import { DELIVERIES_HEADER, EXPIRES_AT_HEADER, GROUP_HEADER, numberIn, wantsFailureReply } from './delivery-headers.js';
 
 /** A larger record does not fit into a message to a consumer. It is decoded as a placeholder, which has `error`. */
 const MAX_RECORD_BYTES = 15 * 1024 * 1024;
@@ -48,6 +41,11 @@ export function isAddressedTo(groupId: string, { headers }: v1.ConsumedRecord): 
   return header?.value === undefined || header.value.toString() === groupId;
 }
 
+/** The placeholder of an oversized record has no key or headers to judge it by, so it becomes a dead letter. */
+export function passesFilter(filter: v1.RecordFilter | undefined, record: v1.ConsumedRecord): boolean {
+  return filter === undefined || record.error !== undefined || matchesFilter(filter, record);
+}
+
 const RECORD_OVERHEAD_BYTES = 64;
 
 /** The approximate size of a record in a message. */
@@ -57,16 +55,24 @@ export function sizeOf(record: v1.ConsumedRecord | undefined): number {
   return bytes;
 }
 
-export function toReadRecord(record: v1.ConsumedRecord, ordersByKey: boolean): ReadRecord {
+/** A record that a group has read, without spent state. */
+export interface QueuedRecord extends v1.ConsumedRecord {
+  /** Set for a redriven record: the timestamp of its dead letter. */
+  readonly letterTimestampMs?: number;
+}
+
+export function toReadRecord(record: QueuedRecord, ordersByKey: boolean): ReadRecord {
   const { offset, timestampMs, key, headers } = record;
   return {
     offset,
     timestampMs,
     keyHash: key === undefined || !ordersByKey ? -1 : toPositive(murmur2(key)),
-    deliverAtMs: timeIn(headers, DELIVER_AT_HEADER) ?? 0,
-    expiresAtMs: timeIn(headers, EXPIRES_AT_HEADER) ?? Infinity,
-    earlierDeliveries: timeIn(headers, DELIVERIES_HEADER) ?? 0,
+    deliverAtMs: numberIn(headers, DELIVER_AT_HEADER) ?? 0,
+    expiresAtMs: numberIn(headers, EXPIRES_AT_HEADER) ?? Infinity,
+    earlierDeliveries: numberIn(headers, DELIVERIES_HEADER) ?? 0,
     bytes: sizeOf(record),
+    letterTimestampMs: record.letterTimestampMs,
+    wantsFailureReply: headers.length > 0 && wantsFailureReply(record.topic, headers),
   };
 }
 
@@ -83,12 +89,4 @@ export function toWaiting(
   const retainedHeaders = record.headers.filter(({ key }) => added.every(([name]) => name !== key));
   const headers = added.map(([key, value]) => ({ key, value: Buffer.from(String(value)) }));
   return { ...record, headers: [...retainedHeaders, ...headers] };
-}
-
-/** Parses a time or count header. An invalid value is ignored, so that it cannot cause the record to be lost. */
-function timeIn(headers: readonly v1.Header[], name: string): number | undefined {
-  if (headers.length === 0) return undefined;
-  const value = headers.find(({ key }) => key === name)?.value;
-  const time = value === undefined ? NaN : Number(value.toString());
-  return Number.isSafeInteger(time) && time > 0 ? time : undefined;
 }

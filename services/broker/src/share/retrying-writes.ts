@@ -17,7 +17,7 @@ import type { Now } from '../coordinator/core/coordinator-shard.js';
 import type { Outcome } from '../coordinator/request-outcome.js';
 import type { AbandonedRecords, ShareDecision, ShareRecord, ShareShard } from './core/index.js';
 
-type Decide<T> = (shard: ShareShard, now: Now, image: MetadataImage) => ShareDecision<T>;
+export type Decide<T> = (shard: ShareShard, now: Now, image: MetadataImage) => ShareDecision<T>;
 
 export interface RetryingWritesOptions {
   readonly runtime: CoordinatorRuntime<ShareShard, ShareRecord>;

@@ -13,7 +13,7 @@ import type { CoordinatorOptions, ShardLocation } from '../coordinator/coordinat
 import { loadShard } from '../coordinator/shard-loader.js';
 import { ShareShard } from './core/index.js';
 import type { ShareDefaults, TopicRetention } from './core/index.js';
-import type { SendDeadLetter } from './dead-letters.js';
+import type { SendRecord } from './dead-letters.js';
 import type { ShareMetrics } from './share-metrics.js';
 import { SHARE_RECORDS, ShareRunner } from './share-runner.js';
 import type { ShareRunnerOptions } from './share-runner.js';
@@ -22,7 +22,8 @@ import { RereadMemory } from './reread-memory.js';
 export interface ShareCoordinatorOptions extends CoordinatorOptions {
   readonly defaults: ShareDefaults;
   readonly router: ClusterRouter<ServerEnvironment>;
-  readonly sendDeadLetter: SendDeadLetter;
+  readonly sendDeadLetter: SendRecord;
+  readonly sendReply: SendRecord;
   readonly metrics: ShareMetrics;
   readonly memory: MemoryBudget;
   /** Returns a topic's retention settings, as known to this broker. */

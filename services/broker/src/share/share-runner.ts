@@ -10,12 +10,11 @@
  * Owns: when the shard is called, and what is read. Does not own: assigning records to consumers (share/core).
  * Protocol: docs/protocols/share-groups.md.
  */
-import { listOffsets } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Logger, ReadAheadMemory, Timer } from '@barnabas/common';
 import { isMirror } from '@barnabas/metadata';
-import type { ImageChanges, MetadataImage, TopicImage } from '@barnabas/metadata';
-import { BarnabasError, SHARE_GROUP_STATE_TOPIC, toBarnabasError, v1 } from '@barnabas/protocol';
+import type { ImageChanges, TopicImage } from '@barnabas/metadata';
+import { BarnabasError, SHARE_GROUP_STATE_TOPIC } from '@barnabas/protocol';
 import type { ServerEnvironment } from '@barnabas/rpc';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
@@ -27,7 +26,9 @@ import {
   decodeShareRecord,
   encodeShareRecord,
   combined,
-  endDelivery,
+  abandonedRecordsOf,
+  needsLetter,
+  needsReply,
   independentRuns,
   TurnAgenda,
 } from './core/index.js';
@@ -35,8 +36,7 @@ import type {
   Acknowledgement,
   Delivery,
   JoinRequest,
-  ReadRecord,
-  ShareDecision,
+  DeliveryState,
   ShareGroup,
   ShareMember,
   SharePartition,
@@ -44,15 +44,23 @@ import type {
   ShareShard,
 } from './core/index.js';
 import { DeadLetters } from './dead-letters.js';
-import type { SendDeadLetter } from './dead-letters.js';
+import type { SendRecord } from './dead-letters.js';
+import { AbandonedWrites } from './abandoned-writes.js';
+import { Deliveries } from './deliveries.js';
+import type { ShareConsumer } from './deliveries.js';
+import { DueRecords, PREPARE_MS } from './due-records.js';
+import { FailureReplies } from './failure-replies.js';
+import { OpenLetters } from './open-letters.js';
+import { PartitionOffsets } from './partition-offsets.js';
+import { QueuedRecords } from './queued-records.js';
 import { reportAbandoned } from './abandoned-records.js';
 import { KeyHandovers } from './key-handovers.js';
 import { GroupFetch } from './partition-fetch.js';
 import { PartitionReadAhead } from './partition-read-ahead.js';
 import { RecordLookup } from './record-lookup.js';
 import type { ShareMetrics } from './share-metrics.js';
-import { toReadRecord } from './record-conversion.js';
 import { RetryingWrites } from './retrying-writes.js';
+import type { Decide } from './retrying-writes.js';
 import type { RereadMemory } from './reread-memory.js';
 
 export const SHARE_RECORDS: RecordCodec<ShareRecord> = {
@@ -67,16 +75,10 @@ export interface ShareRunnerOptions extends ShardEnvironment {
   readonly router: ClusterRouter<ServerEnvironment>;
   readonly readAheadMemory: ReadAheadMemory;
   readonly rereadMemory: Readonly<Record<'deliveries' | 'deadLetters', RereadMemory>>;
-  readonly sendDeadLetter: SendDeadLetter;
+  readonly sendDeadLetter: SendRecord;
+  readonly sendReply: SendRecord;
   readonly logger: Logger;
   readonly metrics: ShareMetrics;
-}
-
-/** A consumer's stream. */
-export interface ShareConsumer {
-  /** Returns false if the stream accepts no more records until `unblocked` is called. */
-  send(records: readonly v1.SharedRecord[]): boolean;
-  end(error: BarnabasError): void;
 }
 
 const MAX_PAUSE_MS = 60_000;
@@ -84,16 +86,9 @@ const RETRY_MS = 500;
 const DISPATCH_INTERVAL_MS = 5;
 /** Consumers count as busy when they hold more than this many records each, on average. */
 const BUSY_RECORDS_PER_CONSUMER = 10;
-const LIST_OFFSETS_MS = 10_000;
-/** Maximum number of due records to read at a time. */
-const MAX_DUE_PER_READ = 1_000;
-/** Delayed records are reread this long before they are due, along with all others due within `PREPARE_FOR_MS`. */
-const PREPARE_MS = 1_000;
-const PREPARE_FOR_MS = 3_000;
-
-type OffsetLookupSpec = 'earliest' | 'latest' | { readonly timestamp: number };
 
 export class ShareRunner implements Runner {
+  readonly openLetters: OpenLetters;
   readonly #runtime: CoordinatorRuntime<ShareShard, ShareRecord>;
   readonly #consumers = new Map<ShareMember, ShareConsumer>();
   readonly #readings = new Map<SharePartition, PartitionReadAhead>();
@@ -104,8 +99,12 @@ export class ShareRunner implements Runner {
   readonly #groupFetches = new WeakMap<ShareGroup, GroupFetch>();
   readonly #starting = new Set<string>();
   readonly #writes: RetryingWrites;
-  readonly #lookup: RecordLookup;
-  readonly #deadLetters: DeadLetters;
+  readonly #records: QueuedRecords;
+  readonly #offsets: PartitionOffsets;
+  readonly #deliveries: Deliveries;
+  readonly #dueRecords: DueRecords;
+  readonly #deadLetters: AbandonedWrites;
+  readonly #failureReplies: AbandonedWrites;
   readonly #handovers: KeyHandovers;
   /** The log end offset when this coordinator finished loading. */
   #loadedEndOffset = 0;
@@ -116,7 +115,7 @@ export class ShareRunner implements Runner {
   #timer: Timer | undefined;
 
   constructor(private readonly options: ShareRunnerOptions) {
-    const { shard, log, router, sendDeadLetter, timers, image } = options;
+    const { log, router, rereadMemory, timers, image } = options;
     this.#runtime = new CoordinatorRuntime<ShareShard, ShareRecord>({
       ...options,
       codec: SHARE_RECORDS,
@@ -130,27 +129,36 @@ export class ShareRunner implements Runner {
       onRetried: () => this.#scheduleDispatch(),
       onAbandoned: (abandoned) => reportAbandoned(abandoned, options),
     });
-    this.#lookup = new RecordLookup(router);
+    this.#records = new QueuedRecords(new RecordLookup(router), image);
+    this.#offsets = new PartitionOffsets(options);
     this.#handovers = new KeyHandovers({
       ...options,
-      endsOf: (partitions, isolationLevel) => this.#endsOf(partitions, 'latest', isolationLevel),
+      endsOf: (partitions, isolationLevel) => this.#offsets.find(partitions, 'latest', isolationLevel),
       onProgress: (groupId) => this.#scheduleDispatch(groupId),
       isStopped: () => this.#runtime.stopped !== undefined,
     });
-    this.#deadLetters = new DeadLetters({
-      shard,
-      lookup: this.#lookup,
-      memory: options.rereadMemory.deadLetters,
-      send: sendDeadLetter,
-      timers,
-      image,
-      deadLetters: (max) =>
-        this.request((shard, _now, newest) => ({ records: [], response: shard.deadLetters(max, newest) })),
-      markDeadLettered: (sharePartition, offsets) =>
-        this.request((shard) => shard.markDeadLettered(sharePartition, offsets)),
-      logger: options.logger,
-      onFault: options.onFault,
+    const request = <T>(decide: Decide<T>): Promise<T> => this.request(decide);
+    const shared = { ...options, request, records: this.#records, writes: this.#writes };
+    this.#deadLetters = new AbandonedWrites(
+      new DeadLetters({ ...shared, memory: rereadMemory.deadLetters, send: options.sendDeadLetter }),
+      options,
+    );
+    this.#failureReplies = new AbandonedWrites(new FailureReplies({ ...shared, send: options.sendReply }), options);
+    this.#dueRecords = new DueRecords({ ...shared, onRead: () => this.#scheduleDispatch() });
+    this.#deliveries = new Deliveries({
+      ...shared,
+      consumers: this.#consumers,
+      readings: this.#readings,
+      memory: rereadMemory.deliveries,
+      committed: (endOffset) =>
+        this.#runtime.committed(
+          { kind: 'response', response: undefined, endOffset, wrote: false },
+          { isPatient: true, acceptsLease: true },
+        ),
+      acknowledge: (...acknowledgement) => this.acknowledge(...acknowledgement),
+      onCapacity: (groupId) => this.#scheduleDispatch(groupId, true),
     });
+    this.openLetters = new OpenLetters({ ...shared, lookup: this.#records.lookup, offsets: this.#offsets });
   }
 
   get shard(): ShareShard {
@@ -168,7 +176,7 @@ export class ShareRunner implements Runner {
   start(removed: ReadonlyMap<string, TopicImage>): void {
     this.#loadedEndOffset = this.options.log.logEndOffset;
     this.#runtime.start(removed);
-    this.#deadLetters.poll();
+    this.#pollAllWrites();
   }
 
   metadataChanged(changes: ImageChanges): void {
@@ -177,7 +185,7 @@ export class ShareRunner implements Runner {
     const isPromoted = changes.changedTopics.some(
       ({ topic, previous }) => previous !== undefined && isMirror(previous) && !isMirror(topic),
     );
-    if (isPromoted) this.#deadLetters.poll();
+    if (isPromoted) this.#pollAllWrites();
     for (const [{ topicIds }, consumer] of changes.removedTopics.size > 0 ? [...this.#consumers] : []) {
       if (topicIds.some((id) => changes.removedTopics.has(id))) consumer.end(topicDeleted());
     }
@@ -199,7 +207,8 @@ export class ShareRunner implements Runner {
     this.#timer?.cancel();
     this.#nextDispatch?.cancel();
     this.#deadLetters.stop();
-    this.#lookup.close(error);
+    this.#failureReplies.stop();
+    this.#records.lookup.close(error);
     for (const readAhead of this.#readings.values()) readAhead.close();
     this.#readings.clear();
     for (const consumer of [...this.#consumers.values()]) consumer.end(error);
@@ -207,7 +216,7 @@ export class ShareRunner implements Runner {
   }
 
   /** Rejects with the shard's error, or with those described in coordinator-runtime.ts. */
-  request<T>(decide: (shard: ShareShard, now: Now, image: MetadataImage) => ShareDecision<T>): Promise<T> {
+  request<T>(decide: Decide<T>): Promise<T> {
     return this.#runtime.committed(this.#runtime.decide(decide));
   }
 
@@ -341,15 +350,15 @@ export class ShareRunner implements Runner {
     const repair = async (): Promise<void> => {
       if (error.errorName !== 'OFFSET_OUT_OF_RANGE') return;
       const [[start = 0], [end = 0]] = await Promise.all([
-        this.#endsOf([partition], 'earliest'),
-        this.#endsOf([partition], 'latest'),
+        this.#offsets.find([partition], 'earliest'),
+        this.#offsets.find([partition], 'latest'),
       ]);
       const { startOffset, sharePartition } = partition;
       await this.request((shard) => shard.clampToLog(sharePartition, start, end));
       if (start <= startOffset) return;
       this.options.logger.warn('Share group skipped records that were deleted before it consumed them', {
         groupId: sharePartition.groupId,
-        topic: this.#lookupTarget(partition).topic,
+        topic: this.#records.topicOf(partition),
         partition: sharePartition.partition,
         fromOffset: startOffset,
         toOffset: start,
@@ -373,11 +382,12 @@ export class ShareRunner implements Runner {
     const begin = async (): Promise<void> => {
       // A partition that is added to a topic holds only records that the group has not seen.
       const { start } = group.settings;
-      const knownTopicStart = typeof start === 'object' ? { timestamp: this.#timeBefore(start.maxAgeMs) } : start;
+      const knownTopicStart =
+        typeof start === 'object' ? { timestamp: Math.max(0, this.options.clock.now() - start.maxAgeMs) } : start;
       const starts = await Promise.all(
         [true, false].map(async (areNew) => {
           const partitions = unstarted.filter(({ isNew }) => isNew === areNew).map(({ partition }) => partition);
-          const offsets = await this.#startsOf(partitions, areNew ? 'earliest' : knownTopicStart);
+          const offsets = await this.#offsets.findOrEnd(partitions, areNew ? 'earliest' : knownTopicStart);
           return partitions.map(({ sharePartition }, position) => ({
             ...sharePartition,
             startOffset: offsets[position] ?? 0,
@@ -398,36 +408,6 @@ export class ShareRunner implements Runner {
         });
       },
     );
-  }
-
-  #timeBefore(ageMs: number): number {
-    return Math.max(0, this.options.clock.now() - ageMs);
-  }
-
-  /** Like `#endsOf`, but returns the log end if there is no record at or after the timestamp. */
-  async #startsOf(partitions: readonly SharePartition[], spec: OffsetLookupSpec): Promise<number[]> {
-    const offsets = await this.#endsOf(partitions, spec);
-    const without = partitions.filter((_, index) => (offsets[index] ?? -1) < 0);
-    const ends = new Map((await this.#endsOf(without, 'latest')).map((end, index) => [without[index], end]));
-    return partitions.map((partition, index) => ends.get(partition) ?? offsets[index] ?? 0);
-  }
-
-  /** Looks up each log's start, end, or first offset for a timestamp. Returns -1 if there is no such offset. */
-  async #endsOf(
-    partitions: readonly SharePartition[],
-    spec: OffsetLookupSpec,
-    isolationLevel = v1.IsolationLevel.READ_UNCOMMITTED,
-  ): Promise<number[]> {
-    if (partitions.length === 0) return [];
-    const { topics } = this.options.image();
-    const queries = partitions.map(({ sharePartition: { topicId, partition } }) => ({
-      topic: topics.withId(topicId)?.name ?? '',
-      topicId,
-      partition,
-      spec,
-    }));
-    const offsets = await listOffsets(this.options.router, queries, { isolationLevel, timeoutMs: LIST_OFFSETS_MS });
-    return offsets.map(({ offset }) => offset);
   }
 
   // --- turns ---
@@ -467,16 +447,18 @@ export class ShareRunner implements Runner {
       if (!this.#writes.isPaused) this.#writes.decide((shard) => shard.expire(now));
       this.#forgetAbandoned();
       for (const readAhead of this.#readingsOf(groups)) {
-        this.#prepare(readAhead, now);
-        this.#readDue(readAhead, now);
+        this.#dueRecords.prepare(readAhead, now.wallMs);
+        this.#dueRecords.read(readAhead, now.wallMs);
       }
     }
     const readings = this.#readingsOf(groups);
     let acquired = 0;
     for (const readAhead of readings) {
-      const { groupId } = readAhead.partition.sharePartition;
-      readAhead.feed(now.wallMs, this.#ordersByKey(groupId));
-      acquired += readAhead.partition.acquired;
+      const { partition } = readAhead;
+      const settings = this.shard.group(partition.sharePartition.groupId)?.settings;
+      if (settings !== undefined && readAhead.feed(now.wallMs, settings))
+        this.#writes.decide((shard) => shard.advanceStart(partition));
+      acquired += partition.acquired;
     }
     for (const group of groups) this.#handovers.advance(group, now.wallMs);
     this.#isBusy = acquired > groups.reduce((sum, { members }) => sum + members.size, 0) * BUSY_RECORDS_PER_CONSUMER;
@@ -513,157 +495,9 @@ export class ShareRunner implements Runner {
     for (const { member, partition, entries } of deliveries) {
       const unsettled = entries.filter((entry) => partition.isUnsettled(entry));
       const settled = unsettled.length === 0 ? entries : entries.filter((entry) => !unsettled.includes(entry));
-      this.#deliverAfter(this.#loadedEndOffset, { member, partition, entries: settled });
-      this.#deliverAfter(this.options.log.logEndOffset, { member, partition, entries: unsettled });
+      this.#deliveries.sendAfter(this.#loadedEndOffset, { member, partition, entries: settled });
+      this.#deliveries.sendAfter(this.options.log.logEndOffset, { member, partition, entries: unsettled });
     }
-  }
-
-  #deliverAfter(endOffset: number, delivery: Delivery): void {
-    if (delivery.entries.length === 0) return;
-    this.#deliver(delivery, endOffset)
-      .catch((error: unknown) => {
-        // The undelivered records go to other consumers, and the client opens a new stream.
-        this.#consumers.get(delivery.member)?.end(toBarnabasError(error));
-      })
-      .finally(() => {
-        if (endDelivery(delivery)) this.#scheduleDispatch(delivery.partition.sharePartition.groupId, true);
-      });
-  }
-
-  /** Sends the records once the coordinator's log is committed up to `endOffset`. */
-  async #deliver(delivery: Delivery, endOffset: number): Promise<void> {
-    const { member, partition, entries } = delivery;
-    // Snapshot the delivery counts, because the entries may be reassigned during the wait.
-    const counts = new Map(entries.map(({ offset, deliveries }) => [offset, deliveries]));
-    const readAhead = this.#readings.get(partition);
-    const records = new Map<number, v1.ConsumedRecord>();
-    for (const offset of counts.keys()) {
-      const record = readAhead?.take(offset);
-      if (record !== undefined) records.set(offset, record);
-    }
-    await this.#runtime.committed(
-      { kind: 'response', response: undefined, endOffset, wrote: false },
-      { isPatient: true, acceptsLease: true },
-    );
-    if (records.size === counts.size) return this.#send(delivery, counts, records);
-    const reread = async (): Promise<void> => {
-      if (!this.#consumers.has(member)) return;
-      const missing = [...counts.keys()].filter((offset) => !records.has(offset));
-      const result = await this.#lookup.find(this.#lookupTarget(partition), missing);
-      for (const [offset, record] of result) records.set(offset, record);
-      const removed = missing.filter((offset) => !result.has(offset));
-      if (removed.length > 0)
-        await this.#writes.request((shard) => shard.markDeadLettered(partition.sharePartition, removed));
-      await this.#send(delivery, counts, records);
-    };
-    const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
-    await this.options.rereadMemory.deliveries.during(bytes, reread, () => records.clear());
-  }
-
-  async #send(
-    { member, partition, entries }: Delivery,
-    counts: ReadonlyMap<number, number>,
-    records: ReadonlyMap<number, v1.ConsumedRecord>,
-  ): Promise<void> {
-    const { metrics } = this.options;
-    const consumer = this.#consumers.get(member);
-    if (consumer === undefined || records.size === 0) return;
-    // Locks start when the records are sent. Records that this consumer no longer holds are skipped.
-    const { recordLockDurationMs } = this.shard.group(partition.sharePartition.groupId)?.settings ?? {
-      recordLockDurationMs: 0,
-    };
-    const lockedUntilMs = this.options.clock.monotonic() + recordLockDurationMs;
-    const shared: v1.SharedRecord[] = [];
-    for (const entry of entries) {
-      const [record, deliveryCount = 0] = [records.get(entry.offset), counts.get(entry.offset)];
-      const isHeld = entry.state === 'acquired' && entry.holder === member && entry.deliveries === deliveryCount;
-      if (record === undefined || !isHeld) continue;
-      partition.sent(entry, lockedUntilMs);
-      shared.push({ record, deliveryCount });
-    }
-    const sendable = shared.filter(({ record }) => record?.error === undefined);
-    if (sendable.length > 0) {
-      metrics.delivered(sendable.length);
-      if (!consumer.send(sendable)) member.isBlocked = true;
-    }
-    for (const { record } of shared) {
-      if (record?.error !== undefined)
-        await this.#rejectOversized(member, partition, record.offset, record.error.message);
-    }
-  }
-
-  /** Rejects a record on behalf of the consumer that cannot receive it, which makes it a dead letter. */
-  async #rejectOversized(member: ShareMember, target: SharePartition, offset: number, reason: string): Promise<void> {
-    const { groupId, topicId, partition } = target.sharePartition;
-    this.options.logger.warn('Share group rejected a record that is too large to deliver', {
-      groupId,
-      topic: this.#lookupTarget(target).topic,
-      partition,
-      offset,
-      action: 'read the record from its topic, and make its producer send smaller records',
-    });
-    await this.acknowledge(groupId, member, [
-      {
-        topicId,
-        partition,
-        offsets: [offset],
-        type: v1.AcknowledgeType.REJECT,
-        reason,
-      },
-    ]);
-  }
-
-  /** Prefetches delayed records. Any that cannot be read now are read when they are due. */
-  #prepare(reading: PartitionReadAhead, now: Now): void {
-    const { partition } = reading;
-    if (partition.firstUnpreparedMs - PREPARE_MS > now.wallMs) return;
-    const offsets = partition.prepare(now.wallMs + PREPARE_FOR_MS);
-    if (offsets.length === 0) return;
-    this.#lookup.visit(this.#lookupTarget(partition), offsets, (record) => reading.keep(record)).catch(() => undefined);
-  }
-
-  /** Makes due records ready. */
-  #readDue(reading: PartitionReadAhead, now: Now): void {
-    const { partition } = reading;
-    const offsets = partition.takeDue(now.wallMs, MAX_DUE_PER_READ);
-    const kept = offsets.flatMap((offset) => reading.take(offset) ?? []);
-    if (kept.length > 0) {
-      partition.offerDue(
-        kept.map((record) => this.#keepDue(reading, record)),
-        kept.map(({ offset }) => offset),
-        now.wallMs,
-      );
-    }
-    if (kept.length === offsets.length) return;
-    const isKept = new Set(kept.map(({ offset }) => offset));
-    const missing = offsets.filter((offset) => !isKept.has(offset));
-    const { readOffset } = partition;
-    const found: ReadRecord[] = [];
-    const onRecord = (record: v1.ConsumedRecord): void => void found.push(this.#keepDue(reading, record));
-    this.#lookup.visit(this.#lookupTarget(partition), missing, onRecord).then(
-      () => {
-        // The partition may have been closed and restarted from its start offset in the meantime.
-        if (partition.readOffset >= readOffset) partition.offerDue(found, missing, this.options.clock.now());
-        this.#scheduleDispatch();
-      },
-      () => {
-        if (partition.readOffset >= readOffset) partition.postpone(missing, now.wallMs + RETRY_MS);
-        this.#scheduleDispatch();
-      },
-    );
-  }
-
-  #keepDue(reading: PartitionReadAhead, record: v1.ConsumedRecord): ReadRecord {
-    reading.keep(record);
-    return toReadRecord(record, this.#ordersByKey(reading.partition.sharePartition.groupId));
-  }
-
-  #ordersByKey(groupId: string): boolean {
-    return this.shard.group(groupId)?.settings.ordersByKey ?? true;
-  }
-
-  #lookupTarget({ sharePartition: { topicId, partition } }: SharePartition) {
-    return { topic: this.options.image().topics.withId(topicId)?.name ?? '', topicId, partition };
   }
 
   #arm(visited: readonly ShareGroup[]): void {
@@ -690,10 +524,22 @@ export class ShareRunner implements Runner {
     for (const { groupId } of records) this.#scheduleDispatch(groupId);
     for (const { type, groupId } of records)
       if (type === 'group' && this.#hasIsolationMismatch(groupId)) this.#follow(groupId);
-    const hasDeadLetters = records.some(
-      (record) => record.type === 'page' && record.value?.tries.some(({ deadReason }) => deadReason !== ''),
-    );
-    if (hasDeadLetters) this.#deadLetters.poll();
+    for (const record of records) {
+      const tries =
+        record.type === 'page' ? record.value?.tries : record.type === 'redriven' ? [record.value?.tried] : [];
+      for (const tried of tries ?? []) if (tried !== undefined) this.#pollWrites(record.groupId, tried);
+    }
+  }
+
+  #pollWrites(groupId: string, tried: DeliveryState): void {
+    if (tried.deadReason === '') return;
+    if (needsLetter(tried)) this.#deadLetters.poll(groupId);
+    if (needsReply(tried)) this.#failureReplies.poll(groupId);
+  }
+
+  #pollAllWrites(): void {
+    for (const letter of abandonedRecordsOf([...this.shard.groups()], () => true, Infinity))
+      this.#pollWrites(letter.sharePartition.groupId, letter);
   }
 }
 

@@ -33,6 +33,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
     if (coordinator !== undefined) return coordinator;
     throw notServingError();
   };
+  const lettersOf = async (groupId: string) => (await now().runnerFor(groupId)).openLetters;
   return {
     shareConsume: (stream, context) => void new ShareSession(stream, context, { ...parts, coordinator: now() }),
     listShareGroups: () => list(now()),
@@ -73,7 +74,33 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
         await runner.request((shard, _now, image) => shard.writeState(written, image));
       }),
     }),
+    pauseShareGroup: async ({ groupId, paused }) => ({
+      error: await errorFrom(async () => {
+        const runner = await now().runnerFor(groupId);
+        await runner.request((shard, _now, image) => shard.pause(groupId, paused, image));
+      }),
+    }),
+    listDeadLetters: (request) =>
+      responseOf(v1.ListDeadLettersResponse, async () => (await lettersOf(request.groupId)).list(request)),
+    redriveDeadLetters: ({ groupId, selection = v1.DeadLetterSelection.create(), includeRequests }) =>
+      responseOf(v1.RedriveDeadLettersResponse, async () => {
+        const { closed, ...page } = await (await lettersOf(groupId)).close(groupId, selection, { includeRequests });
+        return { ...page, redriven: closed };
+      }),
+    discardDeadLetters: ({ groupId, selection = v1.DeadLetterSelection.create() }) =>
+      responseOf(v1.DiscardDeadLettersResponse, async () => {
+        const { closed, ...page } = await (await lettersOf(groupId)).close(groupId, selection, 'discard');
+        return { ...page, discarded: closed };
+      }),
   };
+}
+
+async function responseOf<T>(type: { create(): T }, run: () => Promise<Omit<NoInfer<T>, 'error'>>): Promise<T> {
+  try {
+    return { ...type.create(), ...(await run()) };
+  } catch (error) {
+    return { ...type.create(), error: errorOf(error) };
+  }
 }
 
 async function errorFrom(run: () => Promise<void>): Promise<v1.Error | undefined> {
@@ -131,10 +158,19 @@ function checkedStart({ topic, partition, startOffset }: v1.ShareGroupOffset, { 
 
 function stateToProto(state: GroupState, { image }: ShareCoordinator): v1.ShareGroupState {
   const { groupId, settings, config, isMirrored } = state;
-  const partitions = state.partitions.flatMap(({ topicId, partition, startOffset, pages }) => {
-    const topic = image.topics.withId(topicId)?.name;
-    return topic === undefined ? [] : [{ topic, topicId, partition, startOffset, pages: [...pages] }];
-  });
+  const partitions = state.partitions.flatMap(
+    ({ topicId, partition, startOffset, pages, deadLetters, redriven = [] }) => {
+      const topic = image.topics.withId(topicId)?.name;
+      const records = [...redriven].flatMap(([offset, { letterTopicId, letterPartition, letterOffset, ...rest }]) => {
+        const deadLetterTopic = image.topics.withId(letterTopicId)?.name;
+        const deadLetter = { partition: letterPartition, offset: letterOffset };
+        return deadLetterTopic === undefined ? [] : [{ ...rest, offset, deadLetterTopic, deadLetter }];
+      });
+      records.sort((one, other) => one.offset - other.offset);
+      const more = { deadLetters, redriven: records.length === 0 ? undefined : { records } };
+      return topic === undefined ? [] : [{ topic, topicId, partition, startOffset, pages: [...pages], ...more }];
+    },
+  );
   partitions.sort((one, other) =>
     one.topic === other.topic ? one.partition - other.partition : one.topic < other.topic ? -1 : 1,
   );
@@ -147,8 +183,19 @@ function stateFromProto(state: v1.ShareGroupState, coordinator: ShareCoordinator
     groupId,
     ...checkedStart(partition, coordinator),
     pages: partition.pages,
+    deadLetters: partition.deadLetters || undefined,
+    redriven: new Map(partition.redriven?.records.map((record) => redrivenFromProto(record, coordinator))),
   }));
   return { groupId, settings, config, isMirrored: mirrored, partitions };
+}
+
+function redrivenFromProto(record: v1.RedrivenRecord, coordinator: ShareCoordinator) {
+  const { offset, deadLetterTopic: topic, deadLetter, redrivenMs, tried } = record;
+  const { partition = 0, offset: letterOffset = -1 } = deadLetter ?? {};
+  if (offset < 0 || letterOffset < 0)
+    throw new BarnabasError('INVALID_REQUEST', 'A redriven record and its dead letter must have non-negative offsets');
+  const { topicId } = checkedStart({ topic, partition, startOffset: letterOffset }, coordinator);
+  return [offset, { letterTopicId: topicId, letterPartition: partition, letterOffset, redrivenMs, tried }] as const;
 }
 
 async function describe(
@@ -185,7 +232,8 @@ async function describePartitions(
 ): Promise<v1.ShareGroupPartition[]> {
   const known = [...group.partitions()].flatMap((partition) => {
     const topic = coordinator.image.topics.withId(partition.sharePartition.topicId)?.name;
-    return topic === undefined || partition.startOffset < 0 ? [] : [{ topic, partition }];
+    const isConsumed = !partition.progress.holdsDeadLetters || group.isSubscribedTo(partition.sharePartition.topicId);
+    return topic === undefined || partition.startOffset < 0 || !isConsumed ? [] : [{ topic, partition }];
   });
   // Consumers make progress during the lookup, so the depth is computed from this state.
   const states = known.map(({ topic, partition }) => {
@@ -213,12 +261,12 @@ async function describePartitions(
   return states.map(({ topic, partition, finishedTo, unfinished }, index) => {
     const { offset = -1, lag = offset - finishedTo } = ends[index] ?? {};
     // A new coordinator takes the gaps between finished records for unfinished until it has reread them.
-    const atMost = Math.max(totals[index]?.lag ?? Infinity, partition.acquired);
+    const atMost = Math.max(totals[index]?.lag ?? Infinity, partition.acquired - partition.progress.redriven.size);
     return describePartition(
       topic,
       partition,
       offset,
-      offset < 0 ? -1 : Math.max(0, Math.min(atMost, unfinished + lag)),
+      offset < 0 ? -1 : Math.max(0, Math.min(atMost, unfinished + lag)) + partition.progress.redriven.size,
     );
   });
 }
@@ -254,6 +302,9 @@ function settingsToProto(settings: ShareSettings): v1.ShareGroupSettings {
     ...startToProto(settings.start),
     isolationLevel: settings.readsUncommitted ? v1.IsolationLevel.READ_UNCOMMITTED : v1.IsolationLevel.READ_COMMITTED,
     partitionMaxRecordLocks: settings.maxRecordLocks,
+    paused: settings.isPaused || undefined,
+    maxRecordsPerSecond: settings.maxRecordsPerSecond === Infinity ? undefined : settings.maxRecordsPerSecond,
+    filter: settings.filter,
   };
 }
 

@@ -10,11 +10,12 @@ import { InvariantError, TurnBuffer } from '@barnabas/common';
 import { BarnabasError, errorToProto, toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { CallContext, MessageStream } from '@barnabas/rpc';
-import { topicIdOf } from './core/index.js';
+import { MAX_MS, topicIdOf } from './core/index.js';
 import type { ShareMember } from './core/index.js';
 import { sizeOf } from './record-conversion.js';
 import type { ShareCoordinator } from './share-coordinator.js';
-import type { ShareConsumer, ShareRunner } from './share-runner.js';
+import type { ShareConsumer } from './deliveries.js';
+import type { ShareRunner } from './share-runner.js';
 
 type Stream = MessageStream<v1.ShareConsumeRequest, v1.ShareConsumeResponse>;
 
@@ -175,12 +176,15 @@ export class ShareSession implements ShareConsumer {
     const refused = await runner.acknowledge(
       groupId,
       member,
-      requests.map(({ topic, partition, offsets, type, reason }) => ({
+      requests.map(({ topic, partition, offsets, type, reason, retryDelayMs, unattempted, failureCode }) => ({
         topicId: topicIdOf(topic, image),
         partition,
         offsets,
         type,
         reason,
+        retryDelayMs,
+        unattempted,
+        failureCode,
       })),
     );
     const results = requests.map(({ correlationId }, index): v1.ShareAcknowledged => {
@@ -224,6 +228,13 @@ function acknowledgementsIn(request: v1.ShareAcknowledge): v1.ShareAcknowledge[]
     );
   }
   const requests = [request, ...others];
+  for (const { retryDelayMs = 0 } of requests) {
+    if (retryDelayMs >= 0 && retryDelayMs <= MAX_MS) continue;
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      `retry_delay_ms must be from 0 to ${MAX_MS} (7 days), not ${retryDelayMs}`,
+    );
+  }
   if (requests.reduce((sum, { offsets }) => sum + offsets.length, 0) <= MAX_OFFSETS) return requests;
   throw new BarnabasError('INVALID_REQUEST', `A message may acknowledge at most ${MAX_OFFSETS} records`);
 }

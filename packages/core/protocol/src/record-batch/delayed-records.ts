@@ -36,15 +36,16 @@ export function keptUntilMs({ headers, timestamp }: Pick<Record, 'headers' | 'ti
   return dueMs === undefined || dueMs <= timestamp ? -1 : waitsUntilMs(dueMs, timestamp);
 }
 
-/** Returns the earliest delivery time that a record's headers give, if they give a valid one. */
+/** Returns the latest valid delivery time in a record's headers. Forwarded headers may come with an earlier one. */
 export function deliveryTimeMs(headers: Record['headers']): number | undefined {
+  let latestMs: number | undefined;
   for (let index = 0; index < headers.length; index++) {
     const header = headers[index];
     if (header?.key !== DELIVER_AT_HEADER || header.value === null) continue;
     const dueMs = Number(Buffer.from(header.value).toString());
-    return Number.isSafeInteger(dueMs) ? dueMs : undefined;
+    if (Number.isSafeInteger(dueMs)) latestMs = Math.max(latestMs ?? dueMs, dueMs);
   }
-  return undefined;
+  return latestMs;
 }
 
 /** Like `keptUntilMs`, for a record whose delivery time is already known. */

@@ -123,7 +123,19 @@ function filterBatch(batch: Buffer, reader: RecordReader, filter: v1.RecordFilte
   return sealed(rest);
 }
 
-function matches(filter: v1.RecordFilter, span: RecordSpan, content: Buffer): boolean {
+/** Whether a record that is already decoded matches. */
+export function matchesFilter(filter: v1.RecordFilter, { key, headers }: Pick<v1.Record, 'key' | 'headers'>): boolean {
+  const span = {
+    keyAt: 0,
+    keyLength: key?.length ?? -1,
+    headers: headers.map((header) => ({ key: header.key, value: header.value ?? null })),
+  };
+  return matches(filter, span, key ?? Buffer.alloc(0));
+}
+
+type FilteredSpan = Pick<RecordSpan, 'keyAt' | 'keyLength' | 'headers'>;
+
+function matches(filter: v1.RecordFilter, span: FilteredSpan, content: Buffer): boolean {
   const { key, keyPrefix, headers, headerPrefix } = filter;
   if (headerPrefix !== undefined && !hasHeaderPrefix(span, headerPrefix)) return false;
   if (key !== undefined && (span.keyLength !== key.length || !hasAt(content, span.keyAt, key))) return false;
@@ -137,7 +149,7 @@ function matches(filter: v1.RecordFilter, span: RecordSpan, content: Buffer): bo
   );
 }
 
-function hasHeaderPrefix({ headers }: RecordSpan, { key: name, value: prefix }: v1.Header): boolean {
+function hasHeaderPrefix({ headers }: FilteredSpan, { key: name, value: prefix }: v1.Header): boolean {
   return headers.some(
     ({ key, value }) =>
       key === name &&

@@ -14,7 +14,7 @@ export { ConsumedRecordsEncoder, sizeOfUnsigned, writeUnsigned } from './consume
 export type { EncodedRecords, EncodedSource, EncodeFrame, EncodeLimits } from './consumed-records-encoder.js';
 export { buildTransactionMarker, MARKER_BATCH, markerRecord, readControlRecord } from './control.js';
 export type { ControlRecord, TransactionMarker, TransactionOutcome } from './control.js';
-export { checkFilter, filterBatches, filterBatchesInSteps } from './filter.js';
+export { checkFilter, filterBatches, filterBatchesInSteps, matchesFilter } from './filter.js';
 export { gapBatches, hasAdjacentGaps, isGap, mergeGaps, withoutGaps } from './gaps.js';
 export { checkMaxRecordBytes } from './oversized-records.js';
 export {

@@ -74,6 +74,8 @@ export async function alterShareSettings(
     }
   }
   if (validateOnly) return;
+  // The coordinator keeps these if they are absent. Sending them back could undo a concurrent change.
+  config = { ...config, paused: undefined, maxRecordsPerSecond: undefined, filter: undefined };
   const { error } = await channel.client(v1.ShareServiceDefinition).alterShareGroupConfig({ groupId, config });
   if (error !== undefined) throw errorFromProto(error);
 }

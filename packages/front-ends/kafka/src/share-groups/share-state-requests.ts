@@ -38,7 +38,9 @@ export const summarizeShareState: RequestHandler<typeof KEYS.readShareGroupState
   });
 
 export const initializeShareState: RequestHandler<typeof KEYS.initializeShareGroupState> = (ports, request) =>
-  forEachPartition(ports, request, (state, { startOffset }, write) => write({ ...state, startOffset, pages: [] }));
+  forEachPartition(ports, request, (state, { startOffset }, write) =>
+    write({ ...state, startOffset, pages: [], redriven: undefined }),
+  );
 
 export const deleteShareState: RequestHandler<typeof KEYS.deleteShareGroupState> = (ports, request) =>
   forEachPartition(ports, request, (state, _request, write) =>

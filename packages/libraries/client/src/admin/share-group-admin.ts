@@ -1,11 +1,14 @@
 /** Share group administration: listing groups, describing their progress and changing their offsets. */
-import { errorFromProto, shareResetOf, shareResetToProto, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto, shareResetOf, shareResetToProto, v1 } from '@barnabas/protocol';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import { mapResults } from './partial-failure.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import type { QueueOptions } from '../options/queue-options.js';
 import type { TopicPartition } from '../records/records.js';
+import { fromWireFilter, isRecordFilter, toWireFilter } from '../records/record-filter.js';
+import type { RecordFilter } from '../records/record-filter.js';
 import { redrive } from '../queue/redrive.js';
+import { redrivePages } from './share-letter-pages.js';
 
 /** A summary of a share group. */
 export interface ShareGroupListing {
@@ -54,11 +57,23 @@ export type ShareGroupConfig = Partial<
     readonly isolationLevel: 'read_committed' | 'read_uncommitted';
     /** Maximum number of unacknowledged records per partition. */
     readonly maxRecordLocks: number;
-  }
+  } & ShareGroupControls
 >;
 
+/** Settings that need `queue.version` 1. `alterConfig` leaves them unchanged unless they are given. */
+export interface ShareGroupControls {
+  /** No records are delivered. Consumers stay connected, and can acknowledge the records that they hold. */
+  readonly paused?: boolean;
+  /** Maximum deliveries per second, across all consumers. 0 removes the limit. */
+  readonly maxRecordsPerSecond?: number;
+  /** Only matching records are delivered, and the others count as finished. `{}` removes the filter. */
+  readonly filter?: RecordFilter;
+}
+
 /** A share group with its effective settings. `config` holds the subset that an operator has set. */
-export interface ShareGroupDescription extends Required<ShareGroupConfig> {
+export interface ShareGroupDescription
+  extends Required<Omit<ShareGroupConfig, keyof ShareGroupControls>>,
+    ShareGroupControls {
   /** The group id. */
   readonly groupId: string;
   /** Broker id of the coordinator. */
@@ -128,20 +143,33 @@ export class ShareGroupAdmin {
 
   /**
    * Replaces the operator's settings for a group, including for connected consumers. Creates the group if necessary.
+   * `paused`, `maxRecordsPerSecond` and `filter` change only if they are given.
    */
   async alterConfig(groupId: string, given: ShareGroupConfig): Promise<void> {
-    const { order, autoOffsetReset, isolationLevel, maxRecordLocks, ...numbers } = given;
+    const { order, autoOffsetReset, isolationLevel, maxRecordLocks, filter, ...numbers } = given;
+    if (filter !== undefined && !isRecordFilter(filter))
+      throw new BarnabasError('INVALID_CONFIG', 'filter must be an object with `key`, `keyPrefix` or `headers`');
+    const wireFilter = filter && toWireFilter(filter);
     const config = v1.ShareGroupSettings.create({
       ...numbers,
       ...(order === undefined ? {} : { order: ORDERS[order] }),
       ...(autoOffsetReset === undefined ? {} : shareResetToProto(autoOffsetReset)),
       ...(isolationLevel === undefined ? {} : { isolationLevel: ISOLATION_LEVELS[isolationLevel] }),
       ...(maxRecordLocks === undefined ? {} : { partitionMaxRecordLocks: maxRecordLocks }),
+      ...(filter === undefined ? {} : { filter: wireFilter ?? v1.RecordFilter.create() }),
     });
     await this.#call(async (stub, options) => {
       const { error } = await stub.alterShareGroupConfig({ groupId, config }, options);
       if (error !== undefined) throw errorFromProto(error);
     });
+    if (!config.paused && !config.maxRecordsPerSecond && wireFilter === undefined) return;
+    // A node of 0.3.0 silently drops these fields.
+    const [stored] = await this.describe([groupId]);
+    if ((stored?.paused ?? stored?.maxRecordsPerSecond ?? stored?.filter) !== undefined) return;
+    throw new BarnabasError(
+      'UNSUPPORTED_VERSION',
+      `The cluster ignored the pause, rate or filter of share group ${groupId}. Upgrade all nodes, then run "barnabas features upgrade".`,
+    );
   }
 
   /** Deletes groups and their progress. Rejects with NON_EMPTY_GROUP if a group has consumers. */
@@ -153,14 +181,25 @@ export class ShareGroupAdmin {
   }
 
   /**
-   * Sends the group's dead letters back to their source topics, where other share groups skip them. Resolves with the
-   * number of records resent. A later call resends only new dead letters.
+   * Delivers the group's dead letters to it again, and resolves with their number. A later call redrives only new dead
+   * letters. Requests whose callers have given up are skipped; `redriveDeadLetters` reports them, and takes a selection.
+   * Below `queue.version` 1, the records are appended to their topics again, where only share groups skip them.
    */
-  redrive(groupId: string): Promise<number> {
-    return redrive(groupId, { router: this.router, admin: this, timeoutMs: this.timeoutMs });
+  async redrive(groupId: string): Promise<number> {
+    try {
+      return (await redrivePages((run) => this.#call(run), groupId, 'all', false)).count;
+    } catch (error) {
+      if (!(error instanceof BarnabasError) || error.errorName !== 'UNSUPPORTED_VERSION') throw error;
+    }
+    return redrive(groupId, {
+      router: this.router,
+      admin: this,
+      timeoutMs: this.timeoutMs,
+      call: (run) => this.#call(run),
+    });
   }
 
-  /** @internal For the functions in share-group-state.ts. */
+  /** @internal For the functions in share-group-state.ts and share-operations.ts. */
   static call<T>(groups: ShareGroupAdmin, run: (stub: Stub, options: CallOptions) => Promise<T>): Promise<T> {
     return groups.#call(run);
   }
@@ -196,6 +235,7 @@ function toDescription({
     coordinatorId,
     members,
     config: config === undefined ? {} : toConfig(config),
+    ...toControls(settings),
     deliveryCountLimit,
     recordLockDurationMs,
     retryBackoffMs,
@@ -227,6 +267,16 @@ function toConfig({ order, retryBackoffMs, ...rest }: v1.ShareGroupSettings): Sh
     ...(autoOffsetReset && { autoOffsetReset }),
     ...(isolationLevel && { isolationLevel }),
     ...(rest.partitionMaxRecordLocks ? { maxRecordLocks: rest.partitionMaxRecordLocks } : {}),
+    ...toControls(rest),
+  };
+}
+
+function toControls(settings: Pick<v1.ShareGroupSettings, keyof ShareGroupControls>): ShareGroupControls {
+  const { paused, maxRecordsPerSecond, filter } = settings;
+  return {
+    ...(paused ? { paused } : {}),
+    ...(maxRecordsPerSecond ? { maxRecordsPerSecond } : {}),
+    ...(filter && { filter: fromWireFilter(filter) }),
   };
 }
 

@@ -39,3 +39,15 @@ export function toWireFilter({ key, keyPrefix, headers = {} }: RecordFilter): v1
   checkFilter(filter);
   return key === undefined && keyPrefix === undefined && filter.headers.length === 0 ? undefined : filter;
 }
+
+/** Bytes that are valid UTF-8 are returned as strings. */
+export function fromWireFilter({ key, keyPrefix, headers }: v1.RecordFilter): RecordFilter {
+  const readable = (bytes: Buffer): RecordBytes =>
+    Buffer.from(bytes.toString()).equals(bytes) ? bytes.toString() : bytes;
+  const conditions = headers.map(({ key: name, value }) => [name, value === undefined || readable(value)] as const);
+  return {
+    ...(key && { key: readable(key) }),
+    ...(keyPrefix && { keyPrefix: readable(keyPrefix) }),
+    ...(conditions.length > 0 && { headers: Object.fromEntries(conditions) }),
+  };
+}

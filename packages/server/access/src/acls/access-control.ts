@@ -47,6 +47,7 @@ import {
   requiredPermissions,
   permissionsForSubscribeResponse,
 } from './required-permissions.js';
+import { DEAD_LETTER_METHODS, deadLetterPermissions } from './dead-letter-access.js';
 import { missingForShareChange, shareChangeOf, shareChangeRejected } from './share-settings.js';
 import type { TopicPermissionCheck, ShareHandlers } from './share-settings.js';
 
@@ -327,8 +328,14 @@ export class AccessControl {
     shares: ShareHandlers,
     context: CallContext,
   ): Promise<void> | undefined {
-    const change = shareChangeOf(name, message);
     const { caller } = context;
+    if (DEAD_LETTER_METHODS.has(name) && caller.gateway === undefined) {
+      const { groupId } = message as { readonly groupId: string };
+      return deadLetterPermissions(name, groupId, (access) => this.#allows(caller, access), shares, context).then(
+        (needs) => void this.#check(caller, needs, method, message),
+      );
+    }
+    const change = shareChangeOf(name, message);
     const isAllowed: TopicPermissionCheck = (operation, resourceName) =>
       this.#allows(caller, { operation, resourceType: 'TOPIC', resourceName });
     // The node that forwarded a call has made this check.

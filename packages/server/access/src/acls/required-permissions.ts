@@ -34,6 +34,9 @@ function identified(
 const deadLetters = (settings: v1.ShareGroupSettings | undefined): Access[] =>
   each('WRITE', 'TOPIC', settings === undefined || settings.deadLetterTopic === '' ? [] : [settings.deadLetterTopic]);
 
+const redrivenFrom = ({ redriven }: v1.ShareGroupPartitionState): string[] =>
+  redriven?.records.map(({ deadLetterTopic }) => deadLetterTopic) ?? [];
+
 function produce({ entries, transactionalId }: v1.ProduceRequest): Access[] {
   const id = transactionalId ?? '';
   return [...topics('WRITE', entries), ...(id === '' ? [] : each('WRITE', 'TRANSACTIONAL_ID', [id]))];
@@ -172,7 +175,13 @@ const SHARE: Record<keyof typeof v1.ShareServiceDefinition.methods, Needs> = {
           ...topics('READ', state.partitions),
           ...deadLetters(state.settings),
           ...deadLetters(state.config),
+          ...each('READ', 'TOPIC', [...new Set(state.partitions.flatMap(redrivenFrom))]),
         ],
+  pauseShareGroup: ({ groupId }: v1.PauseShareGroupRequest) => group('ALTER_CONFIGS', groupId),
+  // Their other permissions depend on the group's topics (dead-letter-access.ts).
+  listDeadLetters: ({ groupId }: v1.ListDeadLettersRequest) => group('DESCRIBE', groupId),
+  redriveDeadLetters: ({ groupId }: v1.RedriveDeadLettersRequest) => group('DESCRIBE', groupId),
+  discardDeadLetters: ({ groupId }: v1.DiscardDeadLettersRequest) => group('DESCRIBE', groupId),
 };
 
 const DELEGATION_TOKEN: Record<keyof typeof v1.DelegationTokenServiceDefinition.methods, Needs> = {

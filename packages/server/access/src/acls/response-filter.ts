@@ -118,7 +118,10 @@ export function filterResponse(
           ...state,
           settings: state.settings && withoutHidden(state.settings, canDescribe),
           config: state.config && withoutHidden(state.config, canDescribe),
-          partitions: state.partitions.filter(isSeen),
+          partitions: state.partitions.filter(isSeen).map((partition) => {
+            const records = partition.redriven?.records.filter((one) => canDescribe('TOPIC', one.deadLetterTopic));
+            return { ...partition, redriven: records && { records } };
+          }),
         },
       };
     }

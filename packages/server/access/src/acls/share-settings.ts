@@ -108,7 +108,7 @@ async function isStored(
 }
 
 /** Throws any error other than a missing group: the request cannot be authorized without the group's state. */
-function isMissing(error: v1.Error | undefined): boolean {
+export function isMissing(error: v1.Error | undefined): boolean {
   if (error === undefined) return false;
   if (error.code === v1.ErrorCode.GROUP_ID_NOT_FOUND) return true;
   throw errorFromProto(error);

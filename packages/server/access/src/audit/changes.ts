@@ -143,6 +143,15 @@ export const CHANGES: Readonly<Record<string, Describe>> = {
     changeOf('GROUP', [groupId], { offsets }),
   AlterShareGroupConfig: ({ groupId, config }: v1.AlterShareGroupConfigRequest) =>
     changeOf('GROUP', [groupId], { config }),
+  PauseShareGroup: ({ groupId, paused }: v1.PauseShareGroupRequest) => changeOf('GROUP', [groupId], { paused }),
+  RedriveDeadLetters: (
+    { groupId, ...request }: v1.RedriveDeadLettersRequest,
+    response?: v1.RedriveDeadLettersResponse,
+  ) => changeOf('GROUP', [groupId], { ...request, redriven: response?.redriven }),
+  DiscardDeadLetters: (
+    { groupId, ...request }: v1.DiscardDeadLettersRequest,
+    response?: v1.DiscardDeadLettersResponse,
+  ) => changeOf('GROUP', [groupId], { ...request, discarded: response?.discarded }),
   DeleteShareGroups: ({ groupIds }: v1.DeleteShareGroupsRequest) => changeOf('GROUP', groupIds),
   WriteShareGroupState: ({ state = v1.ShareGroupState.create() }: v1.WriteShareGroupStateRequest) =>
     changeOf('GROUP', [state.groupId], {

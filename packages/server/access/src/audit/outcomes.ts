@@ -27,6 +27,8 @@ interface Part {
   readonly error?: v1.Error | undefined;
   readonly unchanged?: boolean | undefined;
   readonly changed?: boolean;
+  readonly redriven?: number;
+  readonly discarded?: number;
   readonly name?: string;
   readonly topic?: string;
   readonly groupId?: string;
@@ -39,7 +41,8 @@ type Response = Part & Partial<Record<'results' | 'groups' | 'nodes', readonly P
 /** A response has an error of its own, or a list of parts that each may have one. */
 export function resultOfResponse(response: Response): Result {
   if (response.error !== undefined) return resultOfError(errorFromProto(response.error));
-  if (response.changed === false) return { outcome: 'unchanged' };
+  if (response.changed === false || response.redriven === 0 || response.discarded === 0)
+    return { outcome: 'unchanged' };
   const parts = response.results ?? response.groups ?? response.nodes ?? [response];
   const errors = parts.map((part) => (part.error === undefined ? null : errorFromProto(part.error).errorName));
   const changed = parts.filter((part) => part.error === undefined && !part.unchanged && !response.unchanged);

@@ -444,8 +444,8 @@ test('share-groups shows queue depth, redrives dead letters, and resets and dele
   await worker.close();
   const reset = ['share-groups', 'reset-offsets', 'jobs', '--to-earliest'];
   expect((await barnabas(reset)).err).toBe('dry run: nothing was changed; add --execute to apply\n');
-  expect((await barnabas([...reset, '--execute'])).out).toMatch(/^jobs +0 +4 +0$/m);
-  expect(await depth()).toBe(4);
+  expect((await barnabas([...reset, '--execute'])).out).toMatch(/^jobs +0 +2 +0$/m);
+  expect(await depth()).toBe(2);
   expect((await barnabas(['share-groups', 'list'])).out).toMatch(/^jobs +0$/m);
   expect((await barnabas(['share-groups', 'list', '--state', 'stable'])).err).toBe('no share group is Stable\n');
   expect((await barnabas(['share-groups', 'describe', '--all-groups', '--state'])).out).toMatch(/^jobs +1 +Empty +0$/m);

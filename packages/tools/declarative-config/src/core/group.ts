@@ -1,6 +1,6 @@
 /** Consumer groups, share groups and links to other clusters. Only their configuration is declared. */
-import type { ShareGroupConfig } from '@barnabas/client';
-import { custom, defineConfig, enumeration, integer, key, string } from '@barnabas/common/config';
+import type { RecordFilter, ShareGroupConfig } from '@barnabas/client';
+import { boolean, custom, defineConfig, double, enumeration, integer, key, string } from '@barnabas/common/config';
 import { groupConfig, mirrorConfig } from '@barnabas/metadata';
 import { isShareReset, shareResetOf, shareResetToProto } from '@barnabas/protocol';
 import type { ShareReset } from '@barnabas/protocol';
@@ -8,7 +8,13 @@ import { settingsAsTexts } from './check-fields.js';
 import type { Values } from './check-fields.js';
 import { plan, planSettings, settingsStep } from './plan.js';
 import type { Plan, Texts } from './plan.js';
-import { SHARE_GROUP_FIELDS } from './share-group-fields.js';
+import {
+  formatShareSetting,
+  NO_SHARE_CONTROLS,
+  parseShareFilter,
+  SHARE_FILTER_SYNTAX,
+  SHARE_GROUP_FIELDS,
+} from './share-group-fields.js';
 
 /** Normalized, so that one hour and 60 minutes compare equal. */
 const beginning = custom<ShareReset>({
@@ -16,6 +22,14 @@ const beginning = custom<ShareReset>({
   read: (text) => (isShareReset(text) ? shareResetOf(shareResetToProto(text)) : undefined),
   write: (reset) => reset,
 });
+
+const filter = custom<RecordFilter>({
+  allowed: SHARE_FILTER_SYNTAX,
+  read: parseShareFilter,
+  write: formatShareSetting,
+});
+
+const PAUSED = 'barnabas.share.paused';
 
 /** Kafka's share group keys, plus keys for features that Kafka lacks. */
 export const shareGroupConfig = defineConfig({
@@ -55,6 +69,18 @@ export const shareGroupConfig = defineConfig({
     default: null,
     doc: 'Maximum redelivery delay. The delay grows with each attempt.',
   }),
+  [PAUSED]: key(boolean(), {
+    default: null,
+    doc: 'Whether deliveries are paused. If this key is not listed, a pause by an operator remains in effect.',
+  }),
+  'barnabas.share.max.records.per.second': key(double({ min: 0.001 }), {
+    default: null,
+    doc: "Maximum deliveries per second, across all of the group's consumers.",
+  }),
+  'barnabas.share.filter': key(filter, {
+    default: null,
+    doc: 'Only matching records are delivered. The group counts the others as finished.',
+  }),
 });
 
 export interface GroupSpec {
@@ -79,7 +105,7 @@ export function planGroup(
   };
   const shares = Object.fromEntries(
     Object.entries(SHARE_GROUP_FIELDS).flatMap(([given, field]) =>
-      shareConfig[field] === undefined ? [] : [[given, String(shareConfig[field])]],
+      shareConfig[field] === undefined ? [] : [[given, formatShareSetting(shareConfig[field])]],
     ),
   );
   const exists = Object.keys(consumerConfig).length + Object.keys(shares).length > 0;
@@ -91,14 +117,25 @@ export function planGroup(
   const steps = [
     ...settingsStep(resource, { wanted: wanted.consumerConfig, actual: consumerConfig }),
     // The API replaces all of them at once.
-    ...settingsStep(resource, { wanted: wanted.shareConfig, actual: shares }).map(({ change }) => ({
+    ...settingsStep(resource, {
+      wanted: wanted.shareConfig,
+      actual: { [PAUSED]: 'false', ...shares },
+      preserved: [PAUSED],
+    }).map(({ change }) => ({
       do: 'alterShareGroup' as const,
       group: name,
-      config: shareConfigOf(wanted.shareConfig),
+      config: { ...removedControls(shareConfig), ...shareConfigOf(wanted.shareConfig) },
       change,
     })),
   ];
   return plan(exists, { steps });
+}
+
+function removedControls({ maxRecordsPerSecond, filter: current }: ShareGroupConfig): ShareGroupConfig {
+  return {
+    ...(maxRecordsPerSecond !== undefined && { maxRecordsPerSecond: NO_SHARE_CONTROLS.maxRecordsPerSecond }),
+    ...(current !== undefined && { filter: NO_SHARE_CONTROLS.filter }),
+  };
 }
 
 function shareConfigOf(texts: Texts): ShareGroupConfig {

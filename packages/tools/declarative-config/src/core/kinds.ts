@@ -175,7 +175,7 @@ const group: ObjectField = {
   doc: 'Group configuration, which overrides the values that members request.',
   fields: {
     config: settings(
-      'Consumer group or share group configuration. Keys that are not listed are reset to their defaults.',
+      'Consumer group or share group configuration. Keys that are not listed are reset to their defaults, except `barnabas.share.paused`.',
       ...[groupConfig, shareGroupConfig],
     ),
   },

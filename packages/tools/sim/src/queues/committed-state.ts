@@ -10,7 +10,7 @@ import type { internal, v1 } from '@barnabas/protocol';
 import type { PartitionTruth } from '../cluster/truth/partition-truth.js';
 import type { ShadowBatch } from '../cluster/truth/replica-log.js';
 import { Violation } from '../kernel/violation.js';
-import { DEAD_LETTERS, QUEUE } from './plan.js';
+import { DEAD_LETTERS, QUEUE, REPLIES } from './plan.js';
 
 /** A record's state from event `since`: its number of failed deliveries, and the time before which it is not due. */
 export interface DeliveryState {
@@ -38,9 +38,13 @@ export class CommittedQueueState {
   /** By partition and offset. */
   readonly records = new Map<number, v1.ConsumedRecord[]>();
   readonly deadLetters: v1.ConsumedRecord[] = [];
+  readonly replies: v1.ConsumedRecord[] = [];
   readonly #progress = new Map<string, Progress>();
 
-  constructor(private readonly now: () => number) {}
+  constructor(
+    private readonly now: () => number,
+    private readonly followsState = true,
+  ) {}
 
   take({ topic, partition }: PartitionTruth, { bytes, baseOffset }: ShadowBatch): void {
     const all = [...consumedRecords({ topic, partition, from: 0, until: Infinity }, bytes, { checkCrcs: false })];
@@ -50,7 +54,9 @@ export class CommittedQueueState {
       .map((item, index) => ({ ...item, offset: baseOffset + index }));
     if (topic === DEAD_LETTERS) this.deadLetters.push(...records);
     else if (topic === QUEUE) this.records.set(partition, [...(this.records.get(partition) ?? []), ...records]);
-    else if (topic === SHARE_GROUP_STATE_TOPIC) for (const record of records) this.#takeState(record);
+    else if (topic === REPLIES) this.replies.push(...records);
+    else if (topic === SHARE_GROUP_STATE_TOPIC && this.followsState)
+      for (const record of records) this.#takeState(record);
   }
 
   isDone(groupId: string, partition: number, offset: number): boolean {
@@ -77,7 +83,7 @@ export class CommittedQueueState {
   #takeState({ key, value }: v1.ConsumedRecord): void {
     if (key === undefined) return;
     const record = decodeShareRecord({ key, value: value ?? null });
-    if (record.type === 'group' || record.value === undefined) return;
+    if (record.type === 'group' || record.type === 'redriven' || record.value === undefined) return;
     const progress = this.#progressOf(record.groupId, record.partition);
     if (record.type === 'partition') progress.startOffset = record.value.startOffset;
     else this.#takePage(progress, record.groupId, record.page * PAGE_RECORDS, record.value);

@@ -6,6 +6,7 @@ import type { Rng } from '../kernel/rng.js';
 
 export const QUEUE = 'jobs';
 export const DEAD_LETTERS = 'dead';
+export const REPLIES = `${QUEUE}.replies`;
 
 export interface QueueGroupPlan {
   readonly groupId: string;
@@ -66,6 +67,11 @@ export function planClusterOfQueues(rng: Rng, needs: readonly RunRequirement[]):
       'offsets.commit.timeout.ms': rng.pick([1000, 5000]),
     },
   };
+}
+
+export function planClusterWithReplies(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
+  const base = planClusterOfQueues(rng, needs);
+  return { ...base, topics: [...base.topics, ...base.topics.slice(-1).map((topic) => ({ ...topic, name: REPLIES }))] };
 }
 
 export function planQueues(rng: Rng): QueuesPlan {

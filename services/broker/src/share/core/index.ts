@@ -10,3 +10,7 @@ export { TurnAgenda } from './turn-agenda.js';
 export { combined, independentRuns } from './acknowledgement-runs.js';
 export { KeyHandover } from './key-handover.js';
 export type { EndLookup } from './key-handover.js';
+export * from './abandoned-work.js';
+export * from './redrive.js';
+export { originalOffset } from './progress.js';
+export type { DeliveryState } from './progress.js';

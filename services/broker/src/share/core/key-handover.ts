@@ -61,7 +61,8 @@ export class KeyHandover implements KeyGate {
 
   holds(entry: Entry): boolean {
     const { partition, timestampMs, keyHash, offset } = entry;
-    if (timestampMs > this.#readToMs) {
+    // A redriven record was not read from a partition, so reading may never reach its timestamp.
+    if (timestampMs > this.#readToMs && entry.letterTimestampMs === undefined) {
       this.#readings[partition.sharePartition.partition]?.waiting.push(timestampMs, offset);
       return true;
     }

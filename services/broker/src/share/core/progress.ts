@@ -2,7 +2,8 @@
  * A share group's progress in one partition, as stored in __share_group_state: a start offset, followed by pages of 256
  * records. A page records which of its records are finished, and the delivery counts of the others.
  *
- * Invariant S1: all records below the start offset are finished. Each version of a page replaces the previous one, so
+ * Invariant S1: all records below the start offset are finished, unless they are redriven. A redriven record has an
+ * entry of its own, which overrides the start offset and the pages. Each version of a page replaces the previous one, so
  * compaction keeps exactly what is needed.
  * The state changes by replaying records, which ProgressEdit produces.
  */
@@ -11,6 +12,8 @@ import { OffsetRanges } from './offset-ranges.js';
 import type { SharePartitionId, ShareRecord } from './record.js';
 
 export const PAGE_RECORDS = 256;
+/** Added to the offset of a redriven record if the partition has, or may get, an unfinished record at that offset. */
+export const SUBSTITUTE_OFFSETS = 2 ** 52;
 const NO_DELIVERY_STATES: ReadonlyMap<number, DeliveryState> = new Map();
 
 /** A record that has been delivered but is not finished. */
@@ -21,6 +24,10 @@ export interface DeliveryState {
   readonly dueMs: number;
   /** If not empty, the record is waiting to be written to the dead letter topic, for this reason. */
   readonly deadReason: string;
+  /** Set while the caller of an abandoned request has yet to get a failure reply. */
+  readonly failureCode?: string | undefined;
+  /** Only the failure reply remains to be written. */
+  readonly replyOnly?: boolean | undefined;
 }
 
 interface Page {
@@ -34,6 +41,7 @@ interface Page {
 export interface PageChange {
   readonly finished: readonly number[];
   readonly tried: ReadonlyMap<number, DeliveryState>;
+  readonly triedBefore: ReadonlyMap<number, DeliveryState>;
 }
 
 export class Progress {
@@ -42,12 +50,29 @@ export class Progress {
   readonly #pages = new Map<number, Page>();
   /** Whole pages without records. A log can skip billions of offsets. */
   readonly #gaps = new OffsetRanges();
+  readonly #redriven = new Map<number, internal.ShareRedrivenValue>();
+  #holdsDeadLetters = false;
 
   get startOffset(): number {
     return this.#startOffset;
   }
 
+  /** The partition belongs to a dead letter topic, and its finished records have been redriven or discarded. */
+  get holdsDeadLetters(): boolean {
+    return this.#holdsDeadLetters;
+  }
+
+  /** The unfinished records that were redriven, by offset. */
+  get redriven(): ReadonlyMap<number, internal.ShareRedrivenValue> {
+    return this.#redriven;
+  }
+
   isFinished(offset: number): boolean {
+    return !this.#redriven.has(offset) && (offset >= SUBSTITUTE_OFFSETS || this.isOriginalFinished(offset));
+  }
+
+  /** Whether the record in the log is finished, even if it has been redriven since. */
+  isOriginalFinished(offset: number): boolean {
     return offset < this.#startOffset || isSet(this.#pages.get(pageOf(offset)), offset) || this.#gaps.has(offset);
   }
 
@@ -57,7 +82,8 @@ export class Progress {
   }
 
   tried(offset: number): DeliveryState | undefined {
-    return this.#pages.get(pageOf(offset))?.tries.get(offset);
+    const redriven = this.#redriven.get(offset);
+    return redriven === undefined ? this.#pages.get(pageOf(offset))?.tries.get(offset) : redriven.tried;
   }
 
   /** Number of finished records after the start offset. */
@@ -82,13 +108,16 @@ export class Progress {
     return end;
   }
 
-  /** Records that are to be written to the dead letter topic. */
+  /** Records whose dead letter or failure reply is to be written. */
   *dead(): Generator<readonly [offset: number, tried: DeliveryState]> {
     for (const { tries } of this.#pages.values()) {
       for (const [offset, tried] of tries) {
         // A page that straddles the start offset may have stale entries below it.
         if (tried.deadReason !== '' && offset >= this.#startOffset) yield [offset, tried];
       }
+    }
+    for (const [offset, { tried }] of this.#redriven) {
+      if (tried !== undefined && tried.deadReason !== '') yield [offset, tried];
     }
   }
 
@@ -110,6 +139,7 @@ export class Progress {
   replayStart(value: internal.SharePartitionValue | undefined): void {
     const before = this.#startOffset;
     this.#startOffset = value?.startOffset ?? -1;
+    this.#holdsDeadLetters = value?.deadLetters === true;
     this.#gaps.dropBelow(value?.startOffset ?? Infinity);
     // Drop unpersisted pages, which may describe records that the log has lost.
     if (value === undefined)
@@ -119,18 +149,23 @@ export class Progress {
     }
   }
 
+  replayRedriven(offset: number, value: internal.ShareRedrivenValue | undefined): void {
+    if (value === undefined) this.#redriven.delete(offset);
+    else this.#redriven.set(offset, value);
+  }
+
   replayPage(number: number, value: internal.SharePageValue | undefined): PageChange {
     const before = this.#pages.get(number);
     if (value === undefined) {
       this.#pages.delete(number);
-      return { finished: [], tried: NO_DELIVERY_STATES };
+      return { finished: [], tried: NO_DELIVERY_STATES, triedBefore: NO_DELIVERY_STATES };
     }
     const page = newPage();
     page.isStored = true;
     page.finished.set(value.finished.subarray(0, page.finished.length));
     const base = number * PAGE_RECORDS;
-    for (const { index, deliveries, dueMs, deadReason } of value.tries) {
-      page.tries.set(base + index, { deliveries, dueMs, deadReason });
+    for (const { index, deliveries, dueMs, deadReason, failureCode, replyOnly } of value.tries) {
+      page.tries.set(base + index, { deliveries, dueMs, deadReason, failureCode, replyOnly });
     }
     this.#pages.set(number, page);
     const finished: number[] = [];
@@ -138,7 +173,7 @@ export class Progress {
       const fresh = bits & ~(before?.finished[at] ?? 0);
       for (let bit = 0; fresh >> bit !== 0; bit++) if ((fresh >> bit) & 1) finished.push(base + at * 8 + bit);
     }
-    return { finished, tried: page.tries };
+    return { finished, tried: page.tries, triedBefore: before?.tries ?? NO_DELIVERY_STATES };
   }
 
   /** The current contents of the pages that are stored in the log. */
@@ -150,41 +185,73 @@ export class Progress {
   tombstones(sharePartition: SharePartitionId): ShareRecord[] {
     const stored = [...this.#pages].filter(([, { isStored }]) => isStored);
     return [
+      ...[...this.#redriven.keys()].map((offset) => redrivenRecord(sharePartition, offset, undefined)),
       ...stored.map(([page]): ShareRecord => ({ type: 'page', ...sharePartition, page, value: undefined })),
       { type: 'partition', ...sharePartition, value: undefined },
     ];
   }
 
   edit(sharePartition: SharePartitionId): ProgressEdit {
-    return new ProgressEdit(sharePartition, this.#startOffset, this.#pages, this.#gaps);
+    return new ProgressEdit(sharePartition, this.#startOffset, this.#pages, this.#gaps, this.#redriven);
   }
 }
+
+export function redrivenRecord(
+  sharePartition: SharePartitionId,
+  offset: number,
+  value: internal.ShareRedrivenValue | undefined,
+): ShareRecord {
+  return { type: 'redriven', ...sharePartition, offset, value };
+}
+
+/** The offset that a record had before it was given a substitute. */
+export const originalOffset = (offset: number): number => offset % SUBSTITUTE_OFFSETS;
 
 /** Collects changes to a partition's progress and turns them into records. */
 export class ProgressEdit {
   readonly #edited = new Map<number, Page>();
+  readonly #redrivenRecords: ShareRecord[] = [];
+  /** Set for a partition of a dead letter topic. */
+  #firstLetter: number | undefined;
 
   constructor(
     private readonly sharePartition: SharePartitionId,
     private readonly startOffset: number,
     private readonly pages: ReadonlyMap<number, Page>,
     private readonly gaps: OffsetRanges,
+    private readonly redriven: ReadonlyMap<number, internal.ShareRedrivenValue>,
   ) {}
 
+  /** Marks the partition as one of dead letters, none of which is open before `firstOffset`. */
+  ofDeadLetters(firstOffset: number): this {
+    this.#firstLetter = firstOffset;
+    return this;
+  }
+
   finish(offset: number): void {
+    if (this.redriven.has(offset)) {
+      this.#redrivenRecords.push(redrivenRecord(this.sharePartition, offset, undefined));
+      return;
+    }
     const page = this.#page(offset);
     setBit(page.finished, offset % PAGE_RECORDS);
     page.tries.delete(offset);
   }
 
   try(offset: number, tried: DeliveryState): void {
-    this.#page(offset).tries.set(offset, tried);
+    const redriven = this.redriven.get(offset);
+    if (redriven === undefined) {
+      this.#page(offset).tries.set(offset, tried);
+      return;
+    }
+    const value = { ...redriven, tried: { ...tried, index: 0 } };
+    this.#redrivenRecords.push(redrivenRecord(this.sharePartition, offset, value));
   }
 
   /** Ordered so that every prefix is consistent: pages, then the start offset, then tombstones for obsolete pages. */
   records(): ShareRecord[] {
     const start = this.#newStart();
-    const pages: ShareRecord[] = [];
+    const pages: ShareRecord[] = [...this.#redrivenRecords];
     for (const [number, page] of this.#edited) {
       const isNeeded = (number + 1) * PAGE_RECORDS > start && hasContent(page, number * PAGE_RECORDS, start);
       if (isNeeded) pages.push({ type: 'page', ...this.sharePartition, page: number, value: toValue(page, number) });
@@ -193,15 +260,17 @@ export class ProgressEdit {
     const passed = passedPages(this.pages, this.startOffset, start).filter(
       (number) => this.pages.get(number)?.isStored,
     );
+    const value = this.#firstLetter === undefined ? { startOffset: start } : { startOffset: start, deadLetters: true };
     return [
       ...pages,
-      { type: 'partition', ...this.sharePartition, value: { startOffset: start } },
+      { type: 'partition', ...this.sharePartition, value },
       ...passed.map((page): ShareRecord => ({ type: 'page', ...this.sharePartition, page, value: undefined })),
     ];
   }
 
   #newStart(): number {
-    return nextUnfinished(this.startOffset, this.gaps, (number) => this.#edited.get(number) ?? this.pages.get(number));
+    const from = Math.max(this.startOffset, this.#firstLetter ?? -1);
+    return nextUnfinished(from, this.gaps, (number) => this.#edited.get(number) ?? this.pages.get(number));
   }
 
   #page(offset: number): Page {

@@ -9,6 +9,11 @@ export type ShareRecord =
       readonly type: 'page';
       readonly page: number;
       readonly value: internal.SharePageValue | undefined;
+    })
+  | (SharePartitionId & {
+      readonly type: 'redriven';
+      readonly offset: number;
+      readonly value: internal.ShareRedrivenValue | undefined;
     });
 
 /** Identifies a partition within a share group. */
@@ -24,7 +29,7 @@ interface Encoded {
   readonly value: Uint8Array | null;
 }
 
-const TYPES = { group: 1, partition: 2, page: 3 } as const;
+const TYPES = { group: 1, partition: 2, page: 3, redriven: 4 } as const;
 const TYPE_BYTES = 2;
 
 export function encodeShareRecord(record: ShareRecord): Encoded {
@@ -38,7 +43,7 @@ export function encodeShareRecord(record: ShareRecord): Encoded {
 export function decodeShareRecord({ key: bytes, value }: Encoded): ShareRecord {
   const type = bytes.length < TYPE_BYTES ? -1 : ((bytes[0] ?? 0) << 8) | (bytes[1] ?? 0);
   try {
-    const { groupId, topicId, partition, page } = internal.ShareKey.decode(bytes.subarray(TYPE_BYTES));
+    const { groupId, topicId, partition, page, offset = 0 } = internal.ShareKey.decode(bytes.subarray(TYPE_BYTES));
     const sharePartition = { groupId, topicId, partition };
     switch (type) {
       case TYPES.group:
@@ -55,6 +60,13 @@ export function decodeShareRecord({ key: bytes, value }: Encoded): ShareRecord {
           ...sharePartition,
           page,
           value: value === null ? undefined : internal.SharePageValue.decode(value),
+        };
+      case TYPES.redriven:
+        return {
+          type: 'redriven',
+          ...sharePartition,
+          offset,
+          value: value === null ? undefined : internal.ShareRedrivenValue.decode(value),
         };
       default:
     }
@@ -73,6 +85,7 @@ export function decodeShareRecord({ key: bytes, value }: Encoded): ShareRecord {
 function keyOf(record: ShareRecord): Partial<internal.ShareKey> {
   if (record.type === 'group') return { groupId: record.groupId };
   const { groupId, topicId, partition } = record;
+  if (record.type === 'redriven') return { groupId, topicId, partition, offset: record.offset };
   return { groupId, topicId, partition, page: record.type === 'page' ? record.page : 0 };
 }
 
@@ -85,5 +98,7 @@ function encodeValue(record: ShareRecord): Uint8Array | null {
       return internal.SharePartitionValue.encode(record.value).finish();
     case 'page':
       return internal.SharePageValue.encode(record.value).finish();
+    case 'redriven':
+      return internal.ShareRedrivenValue.encode(record.value).finish();
   }
 }

@@ -1,7 +1,8 @@
 /** Share group settings: the broker-wide defaults and limits, and the per-group values that consumers set. */
 import { growingPauseMs } from '@barnabas/common';
-import { isInternalTopic, topicNameProblem } from '@barnabas/metadata';
-import { BarnabasError, v1 } from '@barnabas/protocol';
+import { isInternalTopic, requireSupport, topicNameProblem } from '@barnabas/metadata';
+import type { FeatureLevels } from '@barnabas/metadata';
+import { BarnabasError, checkFilter, v1 } from '@barnabas/protocol';
 
 /** Kafka's keys, in camel case. */
 export interface ShareDefaults {
@@ -39,7 +40,8 @@ interface Limits {
 
 const MAX_DELIVERY_COUNT_LIMIT = 10_000;
 /** An upper bound on the durations that consumers may request, regardless of the configured limits. */
-const MAX_MS = 7 * 24 * 3_600_000;
+export const MAX_MS = 7 * 24 * 3_600_000;
+const MIN_RECORDS_PER_SECOND = 0.001;
 
 export const DEFAULT_SHARE_SETTINGS: ShareDefaults = Object.freeze({
   deliveryCountLimit: 5,
@@ -66,6 +68,10 @@ export interface ShareSettings {
   readonly readsUncommitted: boolean;
   /** Maximum number of records that consumers may hold from one partition. */
   readonly maxRecordLocks: number;
+  readonly isPaused: boolean;
+  /** Infinity if there is no limit. */
+  readonly maxRecordsPerSecond: number;
+  readonly filter: v1.RecordFilter | undefined;
 }
 
 /** Where a group starts in the partitions of topics that it has not consumed before. */
@@ -99,6 +105,9 @@ export function settingsOf(
       defaults.maxRecordLocksLimits,
       requestedSettings?.partitionMaxRecordLocks || defaults.maxRecordLocks,
     ),
+    isPaused: requestedSettings?.paused === true,
+    maxRecordsPerSecond: requestedSettings?.maxRecordsPerSecond || Infinity,
+    filter: withConditions(requestedSettings?.filter),
   };
 }
 
@@ -135,7 +144,47 @@ export function withConfig(
     autoOffsetResetDurationMs,
     isolationLevel: config.isolationLevel || requestedSettings.isolationLevel,
     partitionMaxRecordLocks: config.partitionMaxRecordLocks || requestedSettings.partitionMaxRecordLocks,
+    paused: config.paused,
+    maxRecordsPerSecond: config.maxRecordsPerSecond || requestedSettings.maxRecordsPerSecond,
+    filter: withConditions(config.filter) ?? requestedSettings.filter,
   };
+}
+
+/** The operator's new configuration. It keeps the controls that `given` omits, which earlier clients do not know. */
+export function replacedConfig(
+  current: v1.ShareGroupSettings | undefined,
+  given: v1.ShareGroupSettings,
+): v1.ShareGroupSettings {
+  return {
+    ...given,
+    paused: (given.paused ?? current?.paused) || undefined,
+    maxRecordsPerSecond: (given.maxRecordsPerSecond ?? current?.maxRecordsPerSecond) || undefined,
+    filter: withConditions(given.filter ?? current?.filter),
+  };
+}
+
+function withConditions(filter: v1.RecordFilter | undefined): v1.RecordFilter | undefined {
+  return filter !== undefined && v1.RecordFilter.encode(filter).finish().length > 0 ? filter : undefined;
+}
+
+/** Throws INVALID_CONFIG or UNSUPPORTED_VERSION for an invalid pause, rate or filter. */
+export function checkControls(
+  settings: v1.ShareGroupSettings,
+  owner: 'consumer' | 'operator',
+  levels: FeatureLevels,
+): void {
+  const { paused = false, maxRecordsPerSecond: rate = 0 } = settings;
+  const filter = withConditions(settings.filter);
+  if (paused && owner === 'consumer') {
+    const text = 'A consumer cannot set `paused`. Pause the group with "barnabas share-groups pause GROUP".';
+    throw new BarnabasError('INVALID_CONFIG', text);
+  }
+  if (rate !== 0 && !(rate >= MIN_RECORDS_PER_SECOND && rate < Infinity)) {
+    const text = `max_records_per_second must be 0 (no limit) or a finite number from ${MIN_RECORDS_PER_SECOND}, not ${rate}`;
+    throw new BarnabasError('INVALID_CONFIG', text);
+  }
+  if (filter !== undefined) checkFilter(filter);
+  if (paused || rate !== 0 || filter !== undefined) requireSupport(levels, 'durableCalls');
 }
 
 /** Throws INVALID_CONFIG if an operator's value is out of range. Consumers' values are clamped instead. */

@@ -8,8 +8,9 @@
  * A record whose deliveries repeatedly end without an acknowledgement is delivered alone to an otherwise idle consumer,
  * so that a record that crashes its consumers does not use up the attempts of its neighbours.
  */
+import { TokenBucket } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
-import { waitsUntilMs } from '@barnabas/protocol';
+import { REQUEST_FAILURES, waitsUntilMs } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import type { SharePartitionId, ShareRecord } from './record.js';
@@ -17,7 +18,7 @@ import { retryPauseMs, settingsOf, withConfig } from './settings.js';
 import type { ShareDefaults, ShareSettings, TopicRetention } from './settings.js';
 import type { Entry, Holder } from './share-partition.js';
 import { SharePartition } from './share-partition.js';
-import type { ProgressEdit } from './progress.js';
+import type { DeliveryState, ProgressEdit } from './progress.js';
 
 /** A consumer. */
 export interface ShareMember extends Holder {
@@ -75,6 +76,12 @@ export interface Failure {
   /** Whether the next delivery waits for the retry backoff. */
   readonly pauses: boolean;
   readonly reason: string;
+  /** Replaces the retry backoff. */
+  readonly retryDelayMs?: number | undefined;
+  /** The delivery does not count as an attempt. */
+  readonly isUnattempted?: boolean | undefined;
+  /** The worker's code for the failure reply. */
+  readonly failureCode?: string | undefined;
 }
 
 /** Records of one partition that will never be accepted. */
@@ -102,6 +109,23 @@ export type RetentionOf = (topicId: string) => TopicRetention;
 /** The longest backoff that a record waits out in place if its topic may lose records at any time. */
 const SHORT_PAUSE_MS = 600_000;
 
+/** A rate limit allows a burst of this many seconds' records, and one more. */
+const BURST_SECONDS = 0.1;
+
+const FAILURE_CODES: Readonly<Record<AbandonedRecords['cause'], string>> = {
+  delivery_limit: REQUEST_FAILURES.deliveryLimit,
+  rejected: REQUEST_FAILURES.rejected,
+  expired: REQUEST_FAILURES.expired,
+};
+
+const limitReached = (deliveries: number): string => `delivered ${deliveries} times, and at last: `;
+
+/** How an abandoned record's last delivery ended. */
+export function lastReasonOf({ deliveries, deadReason }: DeliveryState): string {
+  const prefix = limitReached(deliveries);
+  return deadReason.startsWith(prefix) ? deadReason.slice(prefix.length) : deadReason;
+}
+
 export class ShareGroup {
   settings: ShareSettings;
   #consumerSettings: v1.ShareGroupSettings | undefined;
@@ -120,6 +144,8 @@ export class ShareGroup {
   readonly #cursors = new WeakMap<ShareMember, Map<string, Cursor>>();
   /** Each new cursor starts one partition further, so that short-lived consumers also reach every partition. */
   #cursorsCreated = 0;
+  #rateLimit: TokenBucket | undefined;
+  #throttledUntilMs = Infinity;
 
   constructor(
     readonly groupId: string,
@@ -241,7 +267,10 @@ export class ShareGroup {
     const isolatedAttempt = Math.min(ISOLATED_ATTEMPT, this.settings.deliveryCountLimit);
     const hasCapacity = (member: ShareMember): boolean => acceptsMore(member, isolatedAttempt);
     // Both inner loops end early, so a few records cost the same with any number of idle consumers.
-    for (let { ready } = this; ready > 0; { ready } = this) {
+    const allowance = this.#allowance(now);
+    let allowed = allowance;
+    let delivered = 0;
+    for (let ready = Math.min(this.ready, allowed); ready > 0; ready = Math.min(this.ready, allowed)) {
       let withCapacity = 0;
       for (let step = 0; step < members.length && withCapacity < ready; step++)
         if (hasCapacity(memberAt(step))) withCapacity += 1;
@@ -251,21 +280,48 @@ export class ShareGroup {
       for (let step = 0; step < members.length && taken < ready; step++) {
         const member = memberAt(step);
         const batchSize = member.holdMs > FAST_CONSUMER_MS ? share : Math.max(share, FAST_CONSUMER_BATCH);
-        for (let remaining = batchSize; remaining > 0 && hasCapacity(member); remaining--) {
+        for (let remaining = batchSize; remaining > 0 && allowed > 0 && hasCapacity(member); remaining--) {
           const entry = this.#next(member, this.settings.maxRecordLocks, lockedUntilMs);
           if (entry === undefined) break;
           taken += 1;
+          if (entry.expiresAtMs <= now.wallMs) {
+            expired.push(entry);
+            continue;
+          }
           member.demand -= 1;
-          if (entry.expiresAtMs > now.wallMs) deliveries.add(member, entry);
-          else expired.push(entry);
+          allowed = allowance - ++delivered;
+          deliveries.add(member, entry);
         }
       }
       if (taken === 0) break;
     }
+    this.#rateLimit?.take(delivered, now.monotonicMs);
+    const waitMs = this.#rateLimit?.waitMs(now.monotonicMs) ?? 0;
+    this.#throttledUntilMs = waitMs > 0 ? now.monotonicMs + waitMs : Infinity;
     // Expired records reach no consumer, so this is not a delivery. If the write fails, the next dispatch retries.
     for (const entry of expired) entry.partition.putBack(entry, now.wallMs);
     const failed = this.fail(expired, { final: 'expired', pauses: false, reason: 'the record has expired' }, now);
     return { deliveries: deliveries.all, ...failed };
+  }
+
+  /** Returns the demand and the rate that dispatched records have used, if they are not sent after all. */
+  refund(member: ShareMember, records: number, monotonicMs: number): void {
+    member.demand += records;
+    this.#rateLimit?.take(-records, monotonicMs);
+  }
+
+  /** How many records may be delivered now. */
+  #allowance({ monotonicMs }: Now): number {
+    const { isPaused, maxRecordsPerSecond: rate } = this.settings;
+    this.#rateLimit =
+      rate === Infinity ? undefined : (this.#rateLimit ?? new TokenBucket(rate, BURST_SECONDS, monotonicMs));
+    this.#rateLimit?.setRate(rate, monotonicMs);
+    return isPaused ? 0 : Math.max(0, Math.floor(this.#rateLimit?.balance(monotonicMs) ?? Infinity) + 1);
+  }
+
+  /** When the rate limit next allows a ready record, in monotonic time. Infinity if it holds none back. */
+  get throttledUntilMs(): number {
+    return this.#throttledUntilMs < Infinity && this.ready > 0 ? this.#throttledUntilMs : Infinity;
   }
 
   /** The number of records that wait for a consumer. */
@@ -326,14 +382,16 @@ export class ShareGroup {
   }
 
   /** Ends deliveries that have failed: the records are retried, moved to the dead letter topic, or dropped. */
-  fail(entries: Iterable<Entry>, { final, pauses, reason }: Failure, now: Now): Failed {
+  fail(entries: Iterable<Entry>, failure: Failure, now: Now): Failed {
+    const { final, pauses, reason, retryDelayMs, isUnattempted = false } = failure;
     const { settings } = this;
     const { deliveryCountLimit, deadLetterTopic } = settings;
     const abandoned = new Map<SharePartition, AbandonedRecords>();
     const records = this.edited(entries, (edit, entry) => {
-      const { offset, deliveries, partition } = entry;
-      if (final === undefined && deliveries < deliveryCountLimit) {
-        const dueMs = pauses ? now.wallMs + retryPauseMs(settings, deliveries) : 0;
+      const { offset, partition } = entry;
+      const deliveries = entry.deliveries - (isUnattempted ? 1 : 0);
+      if (final === undefined && (isUnattempted || deliveries < deliveryCountLimit)) {
+        const dueMs = pauses ? now.wallMs + (retryDelayMs ?? retryPauseMs(settings, deliveries)) : 0;
         // A reason together with a due time means: rewrite the record at the end of its topic, to wait there.
         edit.try(offset, {
           deliveries,
@@ -352,16 +410,20 @@ export class ShareGroup {
       };
       existing.offsets.push(offset);
       abandoned.set(partition, existing);
-      const deadReason = final === undefined ? `delivered ${deliveries} times, and at last: ${reason}` : reason;
-      if (deadLetterTopic === '') edit.finish(offset);
-      else edit.try(offset, { deliveries, dueMs: 0, deadReason });
+      const deadReason = final === undefined ? limitReached(deliveries) + reason : reason;
+      const failureCode = entry.wantsFailureReply === true ? failure.failureCode || FAILURE_CODES[cause] : undefined;
+      if (deadLetterTopic !== '') edit.try(offset, { deliveries, dueMs: 0, deadReason, failureCode });
+      else if (failureCode === undefined) edit.finish(offset);
+      else edit.try(offset, { deliveries, dueMs: 0, deadReason, failureCode, replyOnly: true });
     });
     return { records, abandoned: [...abandoned.values()] };
   }
 
   /** Whether retention may delete the record before its next delivery has ended. */
-  #mayExpireBeforeDelivery({ partition, timestampMs, deliverAtMs }: Entry, dueMs: number, now: Now): boolean {
-    const { retentionMs, isUncertain } = this.retentionOf(partition.sharePartition.topicId);
+  #mayExpireBeforeDelivery(entry: Entry, dueMs: number, now: Now): boolean {
+    const { partition, deliverAtMs, letterTimestampMs: timestampMs = entry.timestampMs } = entry;
+    const topicId = partition.progress.redriven.get(entry.offset)?.letterTopicId ?? partition.sharePartition.topicId;
+    const { retentionMs, isUncertain } = this.retentionOf(topicId);
     if (isUncertain && dueMs - now.wallMs > SHORT_PAUSE_MS) return true;
     if (timestampMs < 0) return false;
     const waitedUntilMs = deliverAtMs > timestampMs ? waitsUntilMs(deliverAtMs, timestampMs) : 0;

@@ -6,7 +6,7 @@
  *                |                 |----reject, delivery limit--> dead --written to the dead letter topic--> finished
  *                |                 |----release, retention would delete it--> dead --rewritten at the end--> finished
  *   held: an earlier record with the same key is not finished
- * A record with a delivery time header joins the queue of its key at that time.
+ * A record with a delivery time header joins the queue of its key at that time, and a redriven record when it is read.
  *
  * Invariants:
  *   SP1  a finished record is never delivered
@@ -17,7 +17,8 @@
  */
 import type { Backlog } from './backlog.js';
 import { OffsetIndex } from './offset-index.js';
-import { Progress } from './progress.js';
+import { Progress, SUBSTITUTE_OFFSETS } from './progress.js';
+import type { DeliveryState } from './progress.js';
 import type { SharePartitionId, ShareRecord } from './record.js';
 import { UncommittedKeys } from './uncommitted-keys.js';
 
@@ -35,6 +36,10 @@ export interface ReadRecord {
   readonly earlierDeliveries?: number;
   /** The size after decompression. Default: 0. */
   readonly bytes?: number;
+  /** The record is a request whose caller expects a failure reply if it is abandoned. */
+  readonly wantsFailureReply?: boolean | undefined;
+  /** Set for a redriven record: the timestamp of its dead letter. */
+  readonly letterTimestampMs?: number | undefined;
 }
 
 /** The part of a consumer's state that records refer to. */
@@ -187,7 +192,21 @@ export class SharePartition {
 
   /** Starts reading at the start offset, or resumes where reading was interrupted. */
   begin(): void {
-    if (this.#readOffset < 0) this.#readOffset = this.startOffset;
+    if (this.#readOffset >= 0) return;
+    this.#readOffset = this.startOffset;
+    for (const offset of this.progress.redriven.keys()) this.#scheduleRedriven(offset);
+  }
+
+  /** Makes a redriven record due. Its letter's offset serves as a time in the past that keeps the letters' order. */
+  #scheduleRedriven(offset: number): void {
+    this.#waiting.push(this.progress.redriven.get(offset)?.letterOffset ?? 0, offset);
+  }
+
+  /** Whether a due record that has no entry must be read to get one. */
+  #needsReread(offset: number): boolean {
+    const tried = this.progress.tried(offset);
+    if (this.progress.redriven.has(offset)) return tried === undefined || tried.deadReason === '';
+    return tried === undefined && !this.progress.isFinished(offset);
   }
 
   /** Discards all state that can be rebuilt by reading. */
@@ -217,7 +236,7 @@ export class SharePartition {
       this.maxReadTimestampMs = Math.max(this.maxReadTimestampMs, record.timestampMs);
       this.progress.skip(this.#readOffset, offset);
       this.#readOffset = offset + 1;
-      if (this.progress.isFinished(offset)) continue;
+      if (this.progress.isOriginalFinished(offset)) continue;
       const tried = this.progress.tried(offset);
       if (tried !== undefined && tried.deadReason !== '') continue;
       // A record that was already delivered must have been due, regardless of this broker's clock.
@@ -239,10 +258,12 @@ export class SharePartition {
     const missing = new Set(requested);
     this.#lookedUp = Math.max(0, this.#lookedUp - requested.length);
     for (const record of records) {
-      if (!missing.delete(record.offset) || this.progress.isFinished(record.offset)) continue;
-      if (!this.#entries.has(record.offset)) this.#enter(record, record.earlierDeliveries ?? 0, 0, nowMs);
+      if (!missing.delete(record.offset) || this.#entries.has(record.offset)) continue;
+      if (!this.#needsReread(record.offset)) continue;
+      const tried = this.progress.tried(record.offset);
+      this.#enter(record, tried?.deliveries ?? record.earlierDeliveries ?? 0, tried?.dueMs ?? 0, nowMs);
     }
-    for (const offset of missing) this.progress.skip(offset, offset + 1);
+    for (const offset of missing) if (offset < SUBSTITUTE_OFFSETS) this.progress.skip(offset, offset + 1);
   }
 
   #enter(record: ReadRecord, deliveries: number, dueMs: number, nowMs: number): void {
@@ -255,6 +276,8 @@ export class SharePartition {
       deliverAtMs,
       expiresAtMs,
       bytes,
+      wantsFailureReply: record.wantsFailureReply,
+      letterTimestampMs: record.letterTimestampMs,
       partition: this,
       state: 'held',
       deliveries,
@@ -361,7 +384,8 @@ export class SharePartition {
       const dueMs = this.#waiting.firstRank;
       const offset = this.#waiting.pop() as number;
       this.#dueNext.push(dueMs, offset);
-      if (!this.#entries.has(offset) && !this.progress.isFinished(offset)) toRead.push(offset);
+      if (this.#entries.has(offset) || this.progress.redriven.has(offset)) continue;
+      if (!this.progress.isFinished(offset)) toRead.push(offset);
     }
     return toRead;
   }
@@ -385,7 +409,7 @@ export class SharePartition {
       const offset = next.pop() as number;
       const entry = this.#entries.get(offset);
       if (entry === undefined) {
-        if (!this.progress.isFinished(offset) && this.progress.tried(offset) === undefined) {
+        if (this.#needsReread(offset)) {
           toRead.push(offset);
           this.#lookedUp += 1;
         }
@@ -399,21 +423,28 @@ export class SharePartition {
   /** Reschedules due records that could not be read. */
   postpone(offsets: readonly number[], dueMs: number): void {
     this.#lookedUp = Math.max(0, this.#lookedUp - offsets.length);
-    for (const offset of offsets) this.#waiting.push(dueMs, offset);
+    // Distinct times keep the records in order.
+    for (const [index, offset] of offsets.entries()) this.#waiting.push(dueMs + index / 1_024, offset);
   }
 
   // --- log replay ---
 
-  replay(record: ShareRecord & { readonly type: 'partition' | 'page' }, nowMs: number): void {
+  replay(record: ShareRecord & { readonly type: 'partition' | 'page' | 'redriven' }, nowMs: number): void {
+    if (record.type === 'redriven') {
+      const { offset, value } = record;
+      const before = this.progress.tried(offset);
+      this.progress.replayRedriven(offset, value);
+      if (value === undefined) this.#drop(offset, nowMs);
+      else if (value.tried !== undefined) this.#replayTry(offset, value.tried, before, nowMs);
+      else if (this.#readOffset >= 0) this.#scheduleRedriven(offset);
+      return;
+    }
     if (record.type === 'page') {
-      const { finished, tried } = this.progress.replayPage(record.page, record.value);
+      const { finished, tried, triedBefore } = this.progress.replayPage(record.page, record.value);
       if (this.#entries.size === 0) return;
-      for (const offset of finished) this.#drop(offset, nowMs);
-      for (const [offset, { deliveries, dueMs, deadReason }] of tried) {
-        const entry = this.#entries.get(offset);
-        if (entry === undefined) continue;
-        if (deadReason !== '') this.#drop(offset, nowMs);
-        else if (entry.state === 'acquired' && entry.deliveries <= deliveries) this.#release(entry, dueMs, nowMs);
+      for (const offset of finished) this.#dropOriginal(offset, nowMs);
+      for (const [offset, state] of tried) {
+        if (!this.progress.redriven.has(offset)) this.#replayTry(offset, state, triedBefore.get(offset), nowMs);
       }
       return;
     }
@@ -427,8 +458,22 @@ export class SharePartition {
     // Skip records that retention has deleted.
     if (this.#readOffset >= 0) this.#readOffset = Math.max(this.#readOffset, start);
     if (start - before < this.#entries.size)
-      for (let offset = before; offset < start; offset++) this.#drop(offset, nowMs);
-    else for (const offset of [...this.#entries.keys()]) if (offset < start) this.#drop(offset, nowMs);
+      for (let offset = before; offset < start; offset++) this.#dropOriginal(offset, nowMs);
+    else for (const offset of [...this.#entries.keys()]) if (offset < start) this.#dropOriginal(offset, nowMs);
+  }
+
+  #replayTry(offset: number, tried: DeliveryState, before: DeliveryState | undefined, nowMs: number): void {
+    const entry = this.#entries.get(offset);
+    if (tried.deadReason !== '') this.#drop(offset, nowMs);
+    if (entry?.state !== 'acquired') return;
+    // A release that is not an attempt changes only the due time.
+    if (entry.deliveries > tried.deliveries && tried.dueMs === (before?.dueMs ?? 0)) return;
+    entry.deliveries = Math.min(entry.deliveries, tried.deliveries);
+    this.#release(entry, tried.dueMs, nowMs);
+  }
+
+  #dropOriginal(offset: number, nowMs: number): void {
+    if (!this.progress.redriven.has(offset)) this.#drop(offset, nowMs);
   }
 
   #release(entry: Entry, dueMs: number, nowMs: number): void {

@@ -8,18 +8,20 @@
  * Protocol: docs/protocols/share-groups.md.
  */
 import { InvariantError } from '@barnabas/common';
-import { isMirror } from '@barnabas/metadata';
+import { isMirror, requireSupport } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, fitsIdLimit, MAX_ID_LENGTH, v1 } from '@barnabas/protocol';
 import type { Now } from '../../coordinator/core/coordinator-shard.js';
 import { Backlog } from './backlog.js';
 import type { SharePartitionId, ShareRecord } from './record.js';
-import { checkLimits, checkSettings, withConfig } from './settings.js';
+import { checkControls, checkLimits, checkSettings, replacedConfig, withConfig } from './settings.js';
 import type { ShareDefaults } from './settings.js';
 import { ShareGroup } from './share-group.js';
 import type { Delivery, AbandonedRecords, RetentionOf, ShareMember } from './share-group.js';
 import type { Entry, SharePartition } from './share-partition.js';
-import type { DeliveryState } from './progress.js';
+import { originalOffset, redrivenRecord, SUBSTITUTE_OFFSETS } from './progress.js';
+import { abandonedRecordsOf, needsLetter } from './abandoned-work.js';
+import type { DeadLetter } from './abandoned-work.js';
 import { DISCARD_POSITION, partitionState, recordsOf } from './share-state.js';
 import type { GroupState } from './share-state.js';
 
@@ -47,17 +49,15 @@ export interface Acknowledgement {
   readonly offsets: readonly number[];
   readonly type: v1.AcknowledgeType;
   readonly reason: string;
-}
-
-/** A record to write to the dead letter topic or, if it has a due time, to rewrite at the end of its own topic. */
-export interface DeadLetter extends DeliveryState {
-  readonly sharePartition: SharePartitionId;
-  readonly offset: number;
+  readonly retryDelayMs?: number | undefined;
+  readonly unattempted?: boolean | undefined;
+  readonly failureCode?: string | undefined;
 }
 
 const DEFAULT_MAX_RECORDS = 100;
 const MAX_RECORDS = 10_000;
 const MAX_REASON_LENGTH = 1_000;
+const MAX_CODE_LENGTH = 100;
 
 export class ShareShard {
   readonly #groups = new Map<string, ShareGroup>();
@@ -145,6 +145,7 @@ export class ShareShard {
   join({ groupId, topics, settings, maxRecords }: JoinRequest, image: MetadataImage): ShareDecision<void> {
     checkGroupId(groupId);
     if (settings !== undefined) checkSettings(settings);
+    if (settings !== undefined) checkControls(settings, 'consumer', image);
     if (topics.length === 0)
       throw new BarnabasError('INVALID_REQUEST', 'A share consumer must subscribe to at least one topic');
     for (const topic of topics) topicIdOf(topic, image);
@@ -230,9 +231,21 @@ export class ShareShard {
     const startOffset = Math.min(logEndOffset, Math.max(logStartOffset, known.startOffset));
     const start: ShareRecord = { type: 'partition', ...known.sharePartition, value: { startOffset } };
     if (logEndOffset < known.readOffset) {
-      return { records: [...known.progress.tombstones(known.sharePartition), start], response: undefined };
+      const redriven = [...known.progress.redriven].map(([offset, value]) =>
+        redrivenRecord(
+          sharePartition,
+          offset < startOffset ? offset : SUBSTITUTE_OFFSETS + originalOffset(offset),
+          value,
+        ),
+      );
+      return { records: [...known.progress.tombstones(known.sharePartition), start, ...redriven], response: undefined };
     }
     return { records: startOffset === known.startOffset ? [] : [start], response: undefined };
+  }
+
+  /** Persists the start offset of a partition in which records that are not for this group have been skipped. */
+  advanceStart({ progress, sharePartition }: SharePartition): ShareDecision<void> {
+    return { records: progress.startOffset < 0 ? [] : progress.edit(sharePartition).records(), response: undefined };
   }
 
   dispatch(groupId: string, now: Now): ShareDecision<readonly Delivery[]> {
@@ -272,8 +285,16 @@ export class ShareShard {
       case v1.AcknowledgeType.REJECT: {
         const final = type === v1.AcknowledgeType.REJECT ? 'rejected' : undefined;
         const text = reason.slice(0, MAX_REASON_LENGTH) || (final ?? 'released');
+        const { retryDelayMs } = request;
+        const isUnattempted = final === undefined && request.unattempted === true;
+        if (isUnattempted && !retryDelayMs) {
+          for (const entry of entries) entry.partition.putBack(entry, now.wallMs);
+          return decisionOf([]);
+        }
         for (const entry of entries) entry.isSuspect = false;
-        return { ...group.fail(entries, { final, pauses: true, reason: text }, now), response: rejected };
+        const failureCode = request.failureCode?.slice(0, MAX_CODE_LENGTH);
+        const failure = { final, pauses: true, reason: text, retryDelayMs, isUnattempted, failureCode } as const;
+        return { ...group.fail(entries, failure, now), response: rejected };
       }
       default:
         throw new BarnabasError('INVALID_REQUEST', `Unknown acknowledgement type ${type}`);
@@ -287,6 +308,7 @@ export class ShareShard {
     let earliest = Infinity;
     for (const group of groups) {
       if (group.members.size === 0) continue;
+      earliest = Math.min(earliest, group.throttledUntilMs);
       for (const partition of group.partitions()) {
         const { firstLockEndMs, firstDueMs, firstUnpreparedMs } = partition;
         const dueMs = Math.min(firstDueMs, firstUnpreparedMs - prepareMs);
@@ -322,30 +344,36 @@ export class ShareShard {
 
   // --- dead letters ---
 
-  /**
-   * Returns up to `max` dead letters. Those of a mirrored group are left to the source cluster while the topic is still
-   * a mirror in `image`.
-   */
-  deadLetters(max = Infinity, image?: MetadataImage): readonly DeadLetter[] {
-    const letters: DeadLetter[] = [];
-    for (const group of this.#groups.values()) {
-      for (const { sharePartition, progress } of group.partitions()) {
-        const topic = group.isMirrored ? image?.topics.withId(sharePartition.topicId) : undefined;
-        if (topic !== undefined && isMirror(topic)) continue;
-        for (const [offset, tried] of progress.dead()) {
-          if (letters.push({ ...tried, sharePartition, offset }) >= max) return letters;
-        }
-      }
-    }
-    return letters;
+  /** Returns up to `max` records, of one group or all, that have yet to be written to a dead letter topic. */
+  deadLetters(max = Infinity, image?: MetadataImage, groupId?: string): readonly DeadLetter[] {
+    const groups = groupId === undefined ? [...this.#groups.values()] : [this.#groups.get(groupId) ?? []].flat();
+    return abandonedRecordsOf(groups, needsLetter, max, image);
   }
 
-  /** Finishes records that have been written to the dead letter topic, or for which there no longer is one. */
+  /** Finishes records that have been written to the dead letter topic, or are gone, unless a failure reply is due. */
   markDeadLettered({ groupId, topicId, partition }: SharePartitionId, offsets: readonly number[]): ShareDecision<void> {
     const found = this.#groups.get(groupId)?.partition(topicId, partition);
     if (found === undefined) return { records: [], response: undefined };
     const edit = found.progress.edit(found.sharePartition);
-    for (const offset of offsets) if (!found.progress.isFinished(offset)) edit.finish(offset);
+    for (const offset of offsets) {
+      if (found.progress.isFinished(offset)) continue;
+      const tried = found.progress.tried(offset);
+      if (tried?.failureCode === undefined) edit.finish(offset);
+      else edit.try(offset, { ...tried, replyOnly: true });
+    }
+    return { records: edit.records(), response: undefined };
+  }
+
+  /** Finishes requests whose failure replies have been written or given up, unless their dead letters are still due. */
+  markReplied({ groupId, topicId, partition }: SharePartitionId, offsets: readonly number[]): ShareDecision<void> {
+    const found = this.#groups.get(groupId)?.partition(topicId, partition);
+    if (found === undefined) return { records: [], response: undefined };
+    const edit = found.progress.edit(found.sharePartition);
+    for (const offset of offsets) {
+      const tried = found.progress.tried(offset);
+      if (tried?.replyOnly === true) edit.finish(offset);
+      else if (tried !== undefined) edit.try(offset, { ...tried, failureCode: undefined });
+    }
     return { records: edit.records(), response: undefined };
   }
 
@@ -395,6 +423,10 @@ export class ShareShard {
     checkGroupId(groupId);
     if (settings !== undefined) checkSettings(settings);
     if (config !== undefined) checkSettings(config);
+    if (settings !== undefined) checkControls(settings, 'consumer', image);
+    if (config !== undefined) checkControls(config, 'operator', image);
+    if (partitions.some(({ deadLetters, redriven }) => deadLetters === true || (redriven?.size ?? 0) > 0))
+      requireSupport(image, 'durableCalls');
     const group = this.#groups.get(groupId);
     if (group === undefined) this.#checkGroupLimit();
     else checkEmpty(group);
@@ -418,11 +450,13 @@ export class ShareShard {
   }
 
   /** Replaces the operator's settings. They also apply to consumers that are already connected. */
-  alterConfig(groupId: string, config: v1.ShareGroupSettings, image: MetadataImage): ShareDecision<void> {
+  alterConfig(groupId: string, given: v1.ShareGroupSettings, image: MetadataImage): ShareDecision<void> {
     checkGroupId(groupId);
-    checkSettings(config);
-    checkLimits(config, this.defaults);
+    checkSettings(given);
+    checkLimits(given, this.defaults);
+    checkControls(given, 'operator', image);
     const group = this.#groups.get(groupId);
+    const config = replacedConfig(group?.config, given);
     if (group === undefined) this.#checkGroupLimit();
     const deadLetterTopicId = image.topics.named(config.deadLetterTopic)?.id;
     for (const { topicIds } of group?.members.values() ?? []) {
@@ -432,6 +466,16 @@ export class ShareShard {
       records: [{ type: 'group', groupId, value: { settings: group?.requestedSettings, config } }],
       response: undefined,
     };
+  }
+
+  /** Throws GROUP_ID_NOT_FOUND. */
+  pause(groupId: string, paused: boolean, image: MetadataImage): ShareDecision<void> {
+    const { requestedSettings: settings, config: current, isMirrored } = this.#requireGroup(groupId);
+    if (paused === (current?.paused ?? false)) return { records: [], response: undefined };
+    requireSupport(image, 'durableCalls');
+    const config = replacedConfig(current, v1.ShareGroupSettings.create({ ...current, paused }));
+    const value = { settings, config, mirrored: isMirrored || undefined };
+    return { records: [{ type: 'group', groupId, value }], response: undefined };
   }
 
   delete(groupId: string): ShareDecision<void> {

@@ -69,6 +69,28 @@ export class RoutedShares {
       this.#request(request.state?.groupId ?? '', context, (stub, options) =>
         stub.writeShareGroupState(request, options),
       ),
+    pauseShareGroup: (request, context) =>
+      this.#localFor(context)?.pauseShareGroup(request, context) ??
+      this.#request(request.groupId, context, (stub, options) => stub.pauseShareGroup(request, options)),
+    listDeadLetters: async (request, context) =>
+      this.#localFor(context)?.listDeadLetters(request, context) ?? {
+        ...v1.ListDeadLettersResponse.create(),
+        ...(await this.#request(request.groupId, context, (stub, options) => stub.listDeadLetters(request, options))),
+      },
+    redriveDeadLetters: async (request, context) =>
+      this.#localFor(context)?.redriveDeadLetters(request, context) ?? {
+        ...v1.RedriveDeadLettersResponse.create(),
+        ...(await this.#request(request.groupId, context, (stub, options) =>
+          stub.redriveDeadLetters(request, options),
+        )),
+      },
+    discardDeadLetters: async (request, context) =>
+      this.#localFor(context)?.discardDeadLetters(request, context) ?? {
+        ...v1.DiscardDeadLettersResponse.create(),
+        ...(await this.#request(request.groupId, context, (stub, options) =>
+          stub.discardDeadLetters(request, options),
+        )),
+      },
   };
 
   /** Ends all streams. Their clients resume on another node. */

@@ -3,10 +3,16 @@
  * `consumer.` or `streams.` apply to groups of that type. All other keys apply to share groups, where they override the
  * values that consumers request.
  */
-import type { AlterConfigOp } from '@barnabas/client';
+import type { AlterConfigOp, RecordFilter } from '@barnabas/client';
 import { groupConfig } from '@barnabas/metadata';
 import { BarnabasError, isShareReset } from '@barnabas/protocol';
-import { SHARE_GROUP_FIELDS as FIELDS } from '@barnabas/state/share-groups';
+import {
+  formatShareSetting,
+  NO_SHARE_CONTROLS,
+  parseShareFilter,
+  SHARE_FILTER_SYNTAX,
+  SHARE_GROUP_FIELDS as FIELDS,
+} from '@barnabas/state/share-groups';
 import { humanValue } from '@barnabas/common/text';
 import type { CommandContext } from '../../context/command-context.js';
 import { UsageError } from '../../terminal/errors.js';
@@ -16,7 +22,9 @@ const KEYS = Object.keys(FIELDS) as Key[];
 const CHOICES: Partial<Record<Key, readonly string[]>> = {
   'share.isolation.level': ['read_committed', 'read_uncommitted'],
   'barnabas.share.order': ['key', 'none'],
+  'barnabas.share.paused': ['true', 'false'],
 };
+const REMOVED: Readonly<Record<string, unknown>> = NO_SHARE_CONTROLS;
 
 export async function describeGroup(
   context: CommandContext,
@@ -36,7 +44,8 @@ export async function describeGroup(
   });
   const shareEntries = KEYS.flatMap((key) => {
     const isSet = group?.config[FIELDS[key]] !== undefined;
-    return group === undefined ? [] : [{ key: key as string, value: String(group[FIELDS[key]]), isSet }];
+    if (group === undefined) return [];
+    return [{ key: key as string, value: formatShareSetting({ ...NO_SHARE_CONTROLS, ...group }[FIELDS[key]]), isSet }];
   });
   // Consumer group keys do not apply to a share group, and vice versa.
   const groupEntries =
@@ -76,12 +85,14 @@ export async function alterGroup(
   const changes = operations.map(({ key: name, op, value = '' }) => {
     const key = keyOf(name);
     if (op !== 'set' && op !== 'delete') throw new UsageError(`${key} is not a list. Use --set.`);
-    return { field: FIELDS[key], value: op === 'delete' ? undefined : valueOf(key, value) };
+    return { field: FIELDS[key], value: op === 'delete' ? REMOVED[FIELDS[key]] : valueOf(key, value) };
   });
   await context.withClient(async (client) => {
     const groups = client.admin().shareGroups();
     const before = await firstIfExists(groups.describe([groupId]));
     const config: Record<string, unknown> = { ...before?.config };
+    // The coordinator keeps these if they are absent. Sending them back could undo a concurrent change.
+    for (const field of Object.keys(REMOVED)) delete config[field];
     for (const { field, value } of changes) {
       if (value === undefined) delete config[field];
       else config[field] = value;
@@ -111,7 +122,16 @@ function keyOf(name: string): Key {
   return key;
 }
 
-function valueOf(key: Key, value: string): string | number {
+function valueOf(key: Key, value: string): string | number | boolean | RecordFilter {
+  if (key === 'barnabas.share.filter') {
+    const filter = parseShareFilter(value);
+    if (filter !== undefined) return filter;
+    throw new UsageError(`${key} must be ${SHARE_FILTER_SYNTAX}, not ${value}`);
+  }
+  if (key === 'barnabas.share.max.records.per.second') {
+    if (/^\d*\.?\d+$/.test(value) && Number(value) > 0) return Number(value);
+    throw new UsageError(`${key} must be a positive number, not ${value}. Delete the key to remove the limit.`);
+  }
   if (key === 'errors.deadletterqueue.topic.name') return value;
   if (key === 'share.auto.offset.reset') {
     if (isShareReset(value)) return value;
@@ -120,7 +140,7 @@ function valueOf(key: Key, value: string): string | number {
   const choices = CHOICES[key];
   if (choices !== undefined) {
     if (!choices.includes(value)) throw new UsageError(`${key} must be ${choices.join(' or ')}, not ${value}`);
-    return value;
+    return key === 'barnabas.share.paused' ? value === 'true' : value;
   }
   // Zero is a valid backoff. For all other keys, it would select the default.
   const min = key === 'barnabas.share.retry.backoff.ms' ? 0 : 1;

@@ -1,4 +1,5 @@
 /** `barnabas share-groups …`. */
+import { pauseShareGroup, resumeShareGroup } from '@barnabas/client';
 import type { Admin, OffsetSpec, ShareGroupAdmin, ShareGroupDescription, TopicPartition } from '@barnabas/client';
 import { formatPartition } from '@barnabas/common';
 import { count } from '@barnabas/common/quantities';
@@ -44,6 +45,8 @@ export const describeShareGroups: Action<DescribeFlags> = async (context, args, 
   if (context.json) context.output.json(result);
   else if (result.length === 0) context.note('no share groups found');
   else context.output.table(...(state ? stateTable(result) : members ? memberTable(result) : partitionTable(result)));
+  for (const { groupId, paused } of context.json ? [] : result)
+    if (paused === true) context.note(`group ${groupId} is paused; "barnabas share-groups resume" resumes it`);
   return undefined;
 };
 
@@ -204,8 +207,14 @@ export const deleteShareGroups: Action<GroupsFlags & ConfirmFlags> = async (cont
   return undefined;
 };
 
-export const redriveDeadLetters: Action<object> = async (context, [groupId = '']) => {
-  const records = await context.withClient((client) => client.admin().shareGroups().redrive(groupId));
-  if (context.json) context.output.json({ groupId, records });
-  else context.note(`redrove ${count(records, 'dead letter')}`);
+export const pauseGroup: Action<object> = async (context, [groupId = '']) => {
+  await context.withClient((client) => pauseShareGroup(client.admin(), groupId));
+  if (context.json) context.output.json({ groupId, paused: true });
+  else context.note(`paused group ${groupId}`);
+};
+
+export const resumeGroup: Action<object> = async (context, [groupId = '']) => {
+  await context.withClient((client) => resumeShareGroup(client.admin(), groupId));
+  if (context.json) context.output.json({ groupId, paused: false });
+  else context.note(`resumed group ${groupId}`);
 };

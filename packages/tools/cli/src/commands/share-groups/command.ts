@@ -7,6 +7,7 @@ import { csvColumns, groupName, repeatable, wholeNumber, yes } from '../../optio
 import type { Run } from '../../context/command-context.js';
 
 const actions = () => import('./actions.js');
+const deadLetters = () => import('./dead-letters.js');
 
 export function addShareGroupsCommands(program: Command, run: Run): void {
   const groups = program
@@ -85,8 +86,35 @@ export function addShareGroupsCommands(program: Command, run: Run): void {
     .addOption(yes())
     .action(run(async () => (await actions()).deleteShareGroups));
   groups
-    .command('redrive')
-    .description("send a group's dead letters back to their original topics")
+    .command('pause')
+    .description('stop deliveries; consumers stay connected and can finish the records that they hold')
     .argument('<group>')
-    .action(run(async () => (await actions()).redriveDeadLetters));
+    .action(run(async () => (await actions()).pauseGroup));
+  groups
+    .command('resume')
+    .description('resume the deliveries of a paused group')
+    .argument('<group>')
+    .action(run(async () => (await actions()).resumeGroup));
+  groups
+    .command('dead-letters')
+    .description("list a group's dead letters that have not been redriven or discarded, with their reasons")
+    .argument('<group>')
+    .option('-n, --max-messages <n>', 'list at most this many (default: all)', wholeNumber(1))
+    .option('--max-value-bytes <bytes>', 'truncate values to this size (default: 1024)', wholeNumber(0, 1_048_576))
+    .action(run(async () => (await deadLetters()).showDeadLetters));
+  groups
+    .command('redrive')
+    .description('deliver dead letters to their group again; other consumers do not see them')
+    .argument('<group>')
+    .argument('[id...]', 'dead letters as PARTITION:OFFSET, from dead-letters (default: all)')
+    .option('--include-requests', 'also redrive requests whose callers have given up')
+    .action(run(async () => (await deadLetters()).redrive));
+  groups
+    .command('discard')
+    .description('close dead letters without delivering them')
+    .argument('<group>')
+    .argument('[id...]', 'dead letters as PARTITION:OFFSET, from dead-letters')
+    .option('--all', "all of the group's dead letters")
+    .addOption(yes())
+    .action(run(async () => (await deadLetters()).discard));
 }

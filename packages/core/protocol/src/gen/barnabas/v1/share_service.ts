@@ -9,7 +9,7 @@ import Long from "long";
 import _m0 from "protobufjs/minimal.js";
 import { TopicPartitions } from "./admin_service.js";
 import { Error } from "./error.js";
-import { ConsumedRecord, IsolationLevel, RecordFilter } from "./record.js";
+import { ConsumedRecord, Header, IsolationLevel, RecordFilter } from "./record.js";
 
 /** The order in which records are delivered. */
 export enum ShareOrder {
@@ -48,6 +48,24 @@ export enum AcknowledgeType {
   REJECT = 3,
   /** RENEW - The consumer is still processing the record. Its lock is renewed. */
   RENEW = 4,
+}
+
+/** Why a dead letter was skipped. */
+export enum DeadLetterSkipReason {
+  /** UNSPECIFIED - Not used. */
+  UNSPECIFIED = 0,
+  /** NOT_OPEN - The position holds no open dead letter of this group. It may have been redriven, discarded or deleted by retention. */
+  NOT_OPEN = 1,
+  /** CALLER_GAVE_UP - It is a request whose caller has given up, and `include_requests` is not set. */
+  CALLER_GAVE_UP = 2,
+  /** CONTENT_OMITTED - It is only a reference to a record that was too large. */
+  CONTENT_OMITTED = 3,
+  /** UNKNOWN_PARTITION - The group has no position in the original partition, for example because the topic was deleted. */
+  UNKNOWN_PARTITION = 4,
+  /** IN_PROGRESS - Another dead letter of the same record has been redriven, and is not finished yet. */
+  IN_PROGRESS = 5,
+  /** TOO_MANY_REDRIVEN - The group has 100,000 unfinished redriven records. Try again once its consumers have caught up. */
+  TOO_MANY_REDRIVEN = 6,
 }
 
 /** A client message on a ShareConsume stream. */
@@ -171,7 +189,7 @@ export interface ShareGroupSettings {
   paused?:
     | boolean
     | undefined;
-  /** Maximum deliveries per second, across all of the group's consumers. Default: no limit. */
+  /** Maximum deliveries per second, across all of the group's consumers; at least 0.001. Default: no limit. */
   maxRecordsPerSecond?:
     | number
     | undefined;
@@ -412,7 +430,11 @@ export interface AlterShareGroupOffsetsResponse {
 export interface AlterShareGroupConfigRequest {
   /** The group's id. */
   groupId: string;
-  /** Replaces the operator's entire configuration. For fields that are absent or 0, the consumers' settings apply. */
+  /**
+   * Replaces the operator's configuration. For fields that are absent or 0, the consumers' settings apply. The
+   * exceptions are `paused`, `max_records_per_second` and `filter`, which are unchanged if absent, because earlier
+   * clients do not know them. Clear them with false, 0 and a filter without conditions.
+   */
   config: ShareGroupSettings | undefined;
 }
 
@@ -495,6 +517,37 @@ export interface ShareGroupPartitionState {
    * write.
    */
   topicId: string;
+  /**
+   * The partition belongs to a dead letter topic of the group, and its finished records are the dead letters that have
+   * been redriven or discarded. Default: false.
+   */
+  deadLetters?:
+    | boolean
+    | undefined;
+  /** The unfinished records that were redriven. Absent if there are none. */
+  redriven?: RedrivenRecords | undefined;
+}
+
+/** The redriven records of one partition. */
+export interface RedrivenRecords {
+  /** In ascending order of their offsets. */
+  records: RedrivenRecord[];
+}
+
+/** A redriven record, whose content is that of its dead letter. */
+export interface RedrivenRecord {
+  /** The offset under which it is delivered. */
+  offset: number;
+  /** The topic that holds its dead letter. */
+  deadLetterTopic: string;
+  /** The position of its dead letter. */
+  deadLetter:
+    | DeadLetterPosition
+    | undefined;
+  /** When it was redriven, in milliseconds since the Unix epoch. */
+  redrivenMs: number;
+  /** Its deliveries since then; absent if none has ended. `index` is unused. */
+  tried: ShareGroupTry | undefined;
 }
 
 /** The state of 256 records. */
@@ -517,6 +570,12 @@ export interface ShareGroupTry {
   dueMs: number;
   /** Set once delivery is abandoned: the reason with which the record is to be written to the dead letter topic. */
   deadReason: string;
+  /** Set while the caller of an abandoned request has yet to get a failure reply: the reply's code. */
+  failureCode?:
+    | string
+    | undefined;
+  /** Only the failure reply remains to be written. Default: false. */
+  replyOnly?: boolean | undefined;
 }
 
 /** Imports the state of a share group. */
@@ -532,6 +591,165 @@ export interface WriteShareGroupStateResponse {
    * POLICY_VIOLATION.
    */
   error: Error | undefined;
+}
+
+/** Pauses or resumes a group. */
+export interface PauseShareGroupRequest {
+  /** The group's id. */
+  groupId: string;
+  /** True pauses the group, and false resumes it. */
+  paused: boolean;
+}
+
+/** The result of the change. */
+export interface PauseShareGroupResponse {
+  /** Absent on success. Errors include GROUP_ID_NOT_FOUND, and UNSUPPORTED_VERSION while queue.version is 0. */
+  error: Error | undefined;
+}
+
+/** Identifies a dead letter by its position in the group's dead letter topic. */
+export interface DeadLetterPosition {
+  /** Partition number, starting at 0. */
+  partition: number;
+  /** The offset in that partition. */
+  offset: number;
+}
+
+/** Requests a page of dead letters. */
+export interface ListDeadLettersRequest {
+  /** The group's id. */
+  groupId: string;
+  /** Maximum number of dead letters in the page, up to 1000; 0 means 100. */
+  maxResults: number;
+  /**
+   * Values are truncated to this many bytes, up to 1,048,576. Default: 1024. The limit for the key, and for all headers
+   * together, is the same, but at least 4096.
+   */
+  maxValueBytes?:
+    | number
+    | undefined;
+  /** The `next_page_token` of the previous response; empty for the first page. */
+  pageToken: string;
+}
+
+/** A page of dead letters. */
+export interface ListDeadLettersResponse {
+  /** Ordered by position. */
+  deadLetters: DeadLetter[];
+  /**
+   * Empty after the last page. Earlier pages can be short or empty. The pages cover the dead letters that existed at
+   * the first request.
+   */
+  nextPageToken: string;
+  /** The group's dead letter topic. */
+  deadLetterTopic: string;
+  /** Absent on success. Errors include GROUP_ID_NOT_FOUND, and INVALID_REQUEST if the group has no dead letter topic. */
+  error: Error | undefined;
+}
+
+/** A record that a share group has abandoned. */
+export interface DeadLetter {
+  /** Its position in the dead letter topic. */
+  position:
+    | DeadLetterPosition
+    | undefined;
+  /** The original record's topic. */
+  topic: string;
+  /** The original record's partition. */
+  partition: number;
+  /** The original record's offset. */
+  offset: number;
+  /** Why it was abandoned. */
+  reason: string;
+  /** Number of delivery attempts. */
+  attempts: number;
+  /** When the dead letter was written, in milliseconds since the Unix epoch. */
+  timestampMs: number;
+  /** The record's key; absent if it is null. */
+  key?:
+    | Buffer
+    | undefined;
+  /** The record's value; absent if it is null. */
+  value?:
+    | Buffer
+    | undefined;
+  /** The record's first 100 headers, without those that the dead letter adds. */
+  headers: Header[];
+  /** The size of the whole value, in bytes. */
+  valueBytes: number;
+  /** The key, the value or the headers are incomplete. */
+  truncated: boolean;
+  /** If the dead letter is only a reference to a record that was too large: the reason. It cannot be redriven. */
+  omitted: string;
+  /** The record is a request that has expired or has had a failure reply. */
+  callerGaveUp: boolean;
+}
+
+/** Selects dead letters. Set either `positions` or `all`. */
+export interface DeadLetterSelection {
+  /** At most 1000 positions. */
+  positions: DeadLetterPosition[];
+  /** All dead letters that exist at the first request. Repeat the request while the response has a `next_page_token`. */
+  all: boolean;
+  /** With `all`: the `next_page_token` of the previous response. */
+  pageToken: string;
+}
+
+/** Redrives dead letters. */
+export interface RedriveDeadLettersRequest {
+  /** The group's id. */
+  groupId: string;
+  /** The dead letters to redrive. */
+  selection:
+    | DeadLetterSelection
+    | undefined;
+  /** Also redrive requests whose callers have given up. Default: they are skipped. */
+  includeRequests: boolean;
+}
+
+/** The result of a redrive. */
+export interface RedriveDeadLettersResponse {
+  /** Number of dead letters that this call has redriven. */
+  redriven: number;
+  /** The selected dead letters that it has not. */
+  skipped: SkippedDeadLetter[];
+  /** With `all`: empty once all dead letters have been visited. */
+  nextPageToken: string;
+  /**
+   * Absent on success. As for ListDeadLetters; also UNSUPPORTED_VERSION while queue.version is 0, and POLICY_VIOLATION
+   * while the dead letter topic is a mirror.
+   */
+  error: Error | undefined;
+}
+
+/** Discards dead letters. */
+export interface DiscardDeadLettersRequest {
+  /** The group's id. */
+  groupId: string;
+  /** The dead letters to discard. */
+  selection: DeadLetterSelection | undefined;
+}
+
+/** The result of a discard. */
+export interface DiscardDeadLettersResponse {
+  /** Number of dead letters that this call has discarded. */
+  discarded: number;
+  /** The selected dead letters that it has not. */
+  skipped: SkippedDeadLetter[];
+  /** With `all`: empty once all dead letters have been visited. */
+  nextPageToken: string;
+  /** Absent on success. As for RedriveDeadLetters. */
+  error: Error | undefined;
+}
+
+/** A dead letter that a call has left unchanged. */
+export interface SkippedDeadLetter {
+  /** Its position in the dead letter topic. */
+  position:
+    | DeadLetterPosition
+    | undefined;
+  /** Why it was skipped. */
+  reason: DeadLetterSkipReason;
 }
 
 function createBaseShareConsumeRequest(): ShareConsumeRequest {
@@ -2855,7 +3073,15 @@ export const ShareGroupState = {
 };
 
 function createBaseShareGroupPartitionState(): ShareGroupPartitionState {
-  return { topic: "", partition: 0, startOffset: 0, pages: [], topicId: "" };
+  return {
+    topic: "",
+    partition: 0,
+    startOffset: 0,
+    pages: [],
+    topicId: "",
+    deadLetters: undefined,
+    redriven: undefined,
+  };
 }
 
 export const ShareGroupPartitionState = {
@@ -2874,6 +3100,12 @@ export const ShareGroupPartitionState = {
     }
     if (message.topicId !== "") {
       writer.uint32(42).string(message.topicId);
+    }
+    if (message.deadLetters !== undefined) {
+      writer.uint32(48).bool(message.deadLetters);
+    }
+    if (message.redriven !== undefined) {
+      RedrivenRecords.encode(message.redriven, writer.uint32(58).fork()).ldelim();
     }
     return writer;
   },
@@ -2920,6 +3152,20 @@ export const ShareGroupPartitionState = {
 
           message.topicId = reader.string();
           continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.deadLetters = reader.bool();
+          continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.redriven = RedrivenRecords.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2939,6 +3185,148 @@ export const ShareGroupPartitionState = {
     message.startOffset = object.startOffset ?? 0;
     message.pages = object.pages?.map((e) => ShareGroupPage.fromPartial(e)) || [];
     message.topicId = object.topicId ?? "";
+    message.deadLetters = object.deadLetters ?? undefined;
+    message.redriven = (object.redriven !== undefined && object.redriven !== null)
+      ? RedrivenRecords.fromPartial(object.redriven)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRedrivenRecords(): RedrivenRecords {
+  return { records: [] };
+}
+
+export const RedrivenRecords = {
+  encode(message: RedrivenRecords, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.records) {
+      RedrivenRecord.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RedrivenRecords {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRedrivenRecords();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.records.push(RedrivenRecord.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RedrivenRecords>): RedrivenRecords {
+    return RedrivenRecords.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RedrivenRecords>): RedrivenRecords {
+    const message = createBaseRedrivenRecords();
+    message.records = object.records?.map((e) => RedrivenRecord.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseRedrivenRecord(): RedrivenRecord {
+  return { offset: 0, deadLetterTopic: "", deadLetter: undefined, redrivenMs: 0, tried: undefined };
+}
+
+export const RedrivenRecord = {
+  encode(message: RedrivenRecord, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.offset !== 0) {
+      writer.uint32(8).int64(message.offset);
+    }
+    if (message.deadLetterTopic !== "") {
+      writer.uint32(18).string(message.deadLetterTopic);
+    }
+    if (message.deadLetter !== undefined) {
+      DeadLetterPosition.encode(message.deadLetter, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.redrivenMs !== 0) {
+      writer.uint32(32).int64(message.redrivenMs);
+    }
+    if (message.tried !== undefined) {
+      ShareGroupTry.encode(message.tried, writer.uint32(42).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RedrivenRecord {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRedrivenRecord();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.offset = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.deadLetterTopic = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.deadLetter = DeadLetterPosition.decode(reader, reader.uint32());
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.redrivenMs = longToNumber(reader.int64() as Long);
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.tried = ShareGroupTry.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RedrivenRecord>): RedrivenRecord {
+    return RedrivenRecord.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RedrivenRecord>): RedrivenRecord {
+    const message = createBaseRedrivenRecord();
+    message.offset = object.offset ?? 0;
+    message.deadLetterTopic = object.deadLetterTopic ?? "";
+    message.deadLetter = (object.deadLetter !== undefined && object.deadLetter !== null)
+      ? DeadLetterPosition.fromPartial(object.deadLetter)
+      : undefined;
+    message.redrivenMs = object.redrivenMs ?? 0;
+    message.tried = (object.tried !== undefined && object.tried !== null)
+      ? ShareGroupTry.fromPartial(object.tried)
+      : undefined;
     return message;
   },
 };
@@ -3011,7 +3399,7 @@ export const ShareGroupPage = {
 };
 
 function createBaseShareGroupTry(): ShareGroupTry {
-  return { index: 0, deliveries: 0, dueMs: 0, deadReason: "" };
+  return { index: 0, deliveries: 0, dueMs: 0, deadReason: "", failureCode: undefined, replyOnly: undefined };
 }
 
 export const ShareGroupTry = {
@@ -3027,6 +3415,12 @@ export const ShareGroupTry = {
     }
     if (message.deadReason !== "") {
       writer.uint32(34).string(message.deadReason);
+    }
+    if (message.failureCode !== undefined) {
+      writer.uint32(42).string(message.failureCode);
+    }
+    if (message.replyOnly !== undefined) {
+      writer.uint32(48).bool(message.replyOnly);
     }
     return writer;
   },
@@ -3066,6 +3460,20 @@ export const ShareGroupTry = {
 
           message.deadReason = reader.string();
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.failureCode = reader.string();
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.replyOnly = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -3084,6 +3492,8 @@ export const ShareGroupTry = {
     message.deliveries = object.deliveries ?? 0;
     message.dueMs = object.dueMs ?? 0;
     message.deadReason = object.deadReason ?? "";
+    message.failureCode = object.failureCode ?? undefined;
+    message.replyOnly = object.replyOnly ?? undefined;
     return message;
   },
 };
@@ -3176,6 +3586,932 @@ export const WriteShareGroupStateResponse = {
   fromPartial(object: DeepPartial<WriteShareGroupStateResponse>): WriteShareGroupStateResponse {
     const message = createBaseWriteShareGroupStateResponse();
     message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    return message;
+  },
+};
+
+function createBasePauseShareGroupRequest(): PauseShareGroupRequest {
+  return { groupId: "", paused: false };
+}
+
+export const PauseShareGroupRequest = {
+  encode(message: PauseShareGroupRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.groupId !== "") {
+      writer.uint32(10).string(message.groupId);
+    }
+    if (message.paused !== false) {
+      writer.uint32(16).bool(message.paused);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PauseShareGroupRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePauseShareGroupRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.groupId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.paused = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PauseShareGroupRequest>): PauseShareGroupRequest {
+    return PauseShareGroupRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PauseShareGroupRequest>): PauseShareGroupRequest {
+    const message = createBasePauseShareGroupRequest();
+    message.groupId = object.groupId ?? "";
+    message.paused = object.paused ?? false;
+    return message;
+  },
+};
+
+function createBasePauseShareGroupResponse(): PauseShareGroupResponse {
+  return { error: undefined };
+}
+
+export const PauseShareGroupResponse = {
+  encode(message: PauseShareGroupResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.error !== undefined) {
+      Error.encode(message.error, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PauseShareGroupResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePauseShareGroupResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.error = Error.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PauseShareGroupResponse>): PauseShareGroupResponse {
+    return PauseShareGroupResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PauseShareGroupResponse>): PauseShareGroupResponse {
+    const message = createBasePauseShareGroupResponse();
+    message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    return message;
+  },
+};
+
+function createBaseDeadLetterPosition(): DeadLetterPosition {
+  return { partition: 0, offset: 0 };
+}
+
+export const DeadLetterPosition = {
+  encode(message: DeadLetterPosition, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.partition !== 0) {
+      writer.uint32(8).int32(message.partition);
+    }
+    if (message.offset !== 0) {
+      writer.uint32(16).int64(message.offset);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DeadLetterPosition {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDeadLetterPosition();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.partition = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.offset = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DeadLetterPosition>): DeadLetterPosition {
+    return DeadLetterPosition.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeadLetterPosition>): DeadLetterPosition {
+    const message = createBaseDeadLetterPosition();
+    message.partition = object.partition ?? 0;
+    message.offset = object.offset ?? 0;
+    return message;
+  },
+};
+
+function createBaseListDeadLettersRequest(): ListDeadLettersRequest {
+  return { groupId: "", maxResults: 0, maxValueBytes: undefined, pageToken: "" };
+}
+
+export const ListDeadLettersRequest = {
+  encode(message: ListDeadLettersRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.groupId !== "") {
+      writer.uint32(10).string(message.groupId);
+    }
+    if (message.maxResults !== 0) {
+      writer.uint32(16).int32(message.maxResults);
+    }
+    if (message.maxValueBytes !== undefined) {
+      writer.uint32(24).int32(message.maxValueBytes);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(34).string(message.pageToken);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ListDeadLettersRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseListDeadLettersRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.groupId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.maxResults = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.maxValueBytes = reader.int32();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.pageToken = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ListDeadLettersRequest>): ListDeadLettersRequest {
+    return ListDeadLettersRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListDeadLettersRequest>): ListDeadLettersRequest {
+    const message = createBaseListDeadLettersRequest();
+    message.groupId = object.groupId ?? "";
+    message.maxResults = object.maxResults ?? 0;
+    message.maxValueBytes = object.maxValueBytes ?? undefined;
+    message.pageToken = object.pageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseListDeadLettersResponse(): ListDeadLettersResponse {
+  return { deadLetters: [], nextPageToken: "", deadLetterTopic: "", error: undefined };
+}
+
+export const ListDeadLettersResponse = {
+  encode(message: ListDeadLettersResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.deadLetters) {
+      DeadLetter.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(18).string(message.nextPageToken);
+    }
+    if (message.deadLetterTopic !== "") {
+      writer.uint32(26).string(message.deadLetterTopic);
+    }
+    if (message.error !== undefined) {
+      Error.encode(message.error, writer.uint32(34).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ListDeadLettersResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseListDeadLettersResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.deadLetters.push(DeadLetter.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.nextPageToken = reader.string();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.deadLetterTopic = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.error = Error.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ListDeadLettersResponse>): ListDeadLettersResponse {
+    return ListDeadLettersResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListDeadLettersResponse>): ListDeadLettersResponse {
+    const message = createBaseListDeadLettersResponse();
+    message.deadLetters = object.deadLetters?.map((e) => DeadLetter.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? "";
+    message.deadLetterTopic = object.deadLetterTopic ?? "";
+    message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    return message;
+  },
+};
+
+function createBaseDeadLetter(): DeadLetter {
+  return {
+    position: undefined,
+    topic: "",
+    partition: 0,
+    offset: 0,
+    reason: "",
+    attempts: 0,
+    timestampMs: 0,
+    key: undefined,
+    value: undefined,
+    headers: [],
+    valueBytes: 0,
+    truncated: false,
+    omitted: "",
+    callerGaveUp: false,
+  };
+}
+
+export const DeadLetter = {
+  encode(message: DeadLetter, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.position !== undefined) {
+      DeadLetterPosition.encode(message.position, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.topic !== "") {
+      writer.uint32(18).string(message.topic);
+    }
+    if (message.partition !== 0) {
+      writer.uint32(24).int32(message.partition);
+    }
+    if (message.offset !== 0) {
+      writer.uint32(32).int64(message.offset);
+    }
+    if (message.reason !== "") {
+      writer.uint32(42).string(message.reason);
+    }
+    if (message.attempts !== 0) {
+      writer.uint32(48).int32(message.attempts);
+    }
+    if (message.timestampMs !== 0) {
+      writer.uint32(56).int64(message.timestampMs);
+    }
+    if (message.key !== undefined) {
+      writer.uint32(66).bytes(message.key);
+    }
+    if (message.value !== undefined) {
+      writer.uint32(74).bytes(message.value);
+    }
+    for (const v of message.headers) {
+      Header.encode(v!, writer.uint32(82).fork()).ldelim();
+    }
+    if (message.valueBytes !== 0) {
+      writer.uint32(88).int32(message.valueBytes);
+    }
+    if (message.truncated !== false) {
+      writer.uint32(96).bool(message.truncated);
+    }
+    if (message.omitted !== "") {
+      writer.uint32(106).string(message.omitted);
+    }
+    if (message.callerGaveUp !== false) {
+      writer.uint32(112).bool(message.callerGaveUp);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DeadLetter {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDeadLetter();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.position = DeadLetterPosition.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.topic = reader.string();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.partition = reader.int32();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.offset = longToNumber(reader.int64() as Long);
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.reason = reader.string();
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.attempts = reader.int32();
+          continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.timestampMs = longToNumber(reader.int64() as Long);
+          continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.key = reader.bytes() as Buffer;
+          continue;
+        case 9:
+          if (tag !== 74) {
+            break;
+          }
+
+          message.value = reader.bytes() as Buffer;
+          continue;
+        case 10:
+          if (tag !== 82) {
+            break;
+          }
+
+          message.headers.push(Header.decode(reader, reader.uint32()));
+          continue;
+        case 11:
+          if (tag !== 88) {
+            break;
+          }
+
+          message.valueBytes = reader.int32();
+          continue;
+        case 12:
+          if (tag !== 96) {
+            break;
+          }
+
+          message.truncated = reader.bool();
+          continue;
+        case 13:
+          if (tag !== 106) {
+            break;
+          }
+
+          message.omitted = reader.string();
+          continue;
+        case 14:
+          if (tag !== 112) {
+            break;
+          }
+
+          message.callerGaveUp = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DeadLetter>): DeadLetter {
+    return DeadLetter.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeadLetter>): DeadLetter {
+    const message = createBaseDeadLetter();
+    message.position = (object.position !== undefined && object.position !== null)
+      ? DeadLetterPosition.fromPartial(object.position)
+      : undefined;
+    message.topic = object.topic ?? "";
+    message.partition = object.partition ?? 0;
+    message.offset = object.offset ?? 0;
+    message.reason = object.reason ?? "";
+    message.attempts = object.attempts ?? 0;
+    message.timestampMs = object.timestampMs ?? 0;
+    message.key = object.key ?? undefined;
+    message.value = object.value ?? undefined;
+    message.headers = object.headers?.map((e) => Header.fromPartial(e)) || [];
+    message.valueBytes = object.valueBytes ?? 0;
+    message.truncated = object.truncated ?? false;
+    message.omitted = object.omitted ?? "";
+    message.callerGaveUp = object.callerGaveUp ?? false;
+    return message;
+  },
+};
+
+function createBaseDeadLetterSelection(): DeadLetterSelection {
+  return { positions: [], all: false, pageToken: "" };
+}
+
+export const DeadLetterSelection = {
+  encode(message: DeadLetterSelection, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.positions) {
+      DeadLetterPosition.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.all !== false) {
+      writer.uint32(16).bool(message.all);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(26).string(message.pageToken);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DeadLetterSelection {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDeadLetterSelection();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.positions.push(DeadLetterPosition.decode(reader, reader.uint32()));
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.all = reader.bool();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.pageToken = reader.string();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DeadLetterSelection>): DeadLetterSelection {
+    return DeadLetterSelection.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeadLetterSelection>): DeadLetterSelection {
+    const message = createBaseDeadLetterSelection();
+    message.positions = object.positions?.map((e) => DeadLetterPosition.fromPartial(e)) || [];
+    message.all = object.all ?? false;
+    message.pageToken = object.pageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseRedriveDeadLettersRequest(): RedriveDeadLettersRequest {
+  return { groupId: "", selection: undefined, includeRequests: false };
+}
+
+export const RedriveDeadLettersRequest = {
+  encode(message: RedriveDeadLettersRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.groupId !== "") {
+      writer.uint32(10).string(message.groupId);
+    }
+    if (message.selection !== undefined) {
+      DeadLetterSelection.encode(message.selection, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.includeRequests !== false) {
+      writer.uint32(24).bool(message.includeRequests);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RedriveDeadLettersRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRedriveDeadLettersRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.groupId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.selection = DeadLetterSelection.decode(reader, reader.uint32());
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.includeRequests = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RedriveDeadLettersRequest>): RedriveDeadLettersRequest {
+    return RedriveDeadLettersRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RedriveDeadLettersRequest>): RedriveDeadLettersRequest {
+    const message = createBaseRedriveDeadLettersRequest();
+    message.groupId = object.groupId ?? "";
+    message.selection = (object.selection !== undefined && object.selection !== null)
+      ? DeadLetterSelection.fromPartial(object.selection)
+      : undefined;
+    message.includeRequests = object.includeRequests ?? false;
+    return message;
+  },
+};
+
+function createBaseRedriveDeadLettersResponse(): RedriveDeadLettersResponse {
+  return { redriven: 0, skipped: [], nextPageToken: "", error: undefined };
+}
+
+export const RedriveDeadLettersResponse = {
+  encode(message: RedriveDeadLettersResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.redriven !== 0) {
+      writer.uint32(8).int32(message.redriven);
+    }
+    for (const v of message.skipped) {
+      SkippedDeadLetter.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(26).string(message.nextPageToken);
+    }
+    if (message.error !== undefined) {
+      Error.encode(message.error, writer.uint32(34).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): RedriveDeadLettersResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseRedriveDeadLettersResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.redriven = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.skipped.push(SkippedDeadLetter.decode(reader, reader.uint32()));
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.nextPageToken = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.error = Error.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<RedriveDeadLettersResponse>): RedriveDeadLettersResponse {
+    return RedriveDeadLettersResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RedriveDeadLettersResponse>): RedriveDeadLettersResponse {
+    const message = createBaseRedriveDeadLettersResponse();
+    message.redriven = object.redriven ?? 0;
+    message.skipped = object.skipped?.map((e) => SkippedDeadLetter.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? "";
+    message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    return message;
+  },
+};
+
+function createBaseDiscardDeadLettersRequest(): DiscardDeadLettersRequest {
+  return { groupId: "", selection: undefined };
+}
+
+export const DiscardDeadLettersRequest = {
+  encode(message: DiscardDeadLettersRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.groupId !== "") {
+      writer.uint32(10).string(message.groupId);
+    }
+    if (message.selection !== undefined) {
+      DeadLetterSelection.encode(message.selection, writer.uint32(18).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiscardDeadLettersRequest {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiscardDeadLettersRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.groupId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.selection = DeadLetterSelection.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DiscardDeadLettersRequest>): DiscardDeadLettersRequest {
+    return DiscardDeadLettersRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiscardDeadLettersRequest>): DiscardDeadLettersRequest {
+    const message = createBaseDiscardDeadLettersRequest();
+    message.groupId = object.groupId ?? "";
+    message.selection = (object.selection !== undefined && object.selection !== null)
+      ? DeadLetterSelection.fromPartial(object.selection)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDiscardDeadLettersResponse(): DiscardDeadLettersResponse {
+  return { discarded: 0, skipped: [], nextPageToken: "", error: undefined };
+}
+
+export const DiscardDeadLettersResponse = {
+  encode(message: DiscardDeadLettersResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.discarded !== 0) {
+      writer.uint32(8).int32(message.discarded);
+    }
+    for (const v of message.skipped) {
+      SkippedDeadLetter.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(26).string(message.nextPageToken);
+    }
+    if (message.error !== undefined) {
+      Error.encode(message.error, writer.uint32(34).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): DiscardDeadLettersResponse {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseDiscardDeadLettersResponse();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.discarded = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.skipped.push(SkippedDeadLetter.decode(reader, reader.uint32()));
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.nextPageToken = reader.string();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.error = Error.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<DiscardDeadLettersResponse>): DiscardDeadLettersResponse {
+    return DiscardDeadLettersResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiscardDeadLettersResponse>): DiscardDeadLettersResponse {
+    const message = createBaseDiscardDeadLettersResponse();
+    message.discarded = object.discarded ?? 0;
+    message.skipped = object.skipped?.map((e) => SkippedDeadLetter.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? "";
+    message.error = (object.error !== undefined && object.error !== null) ? Error.fromPartial(object.error) : undefined;
+    return message;
+  },
+};
+
+function createBaseSkippedDeadLetter(): SkippedDeadLetter {
+  return { position: undefined, reason: 0 };
+}
+
+export const SkippedDeadLetter = {
+  encode(message: SkippedDeadLetter, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.position !== undefined) {
+      DeadLetterPosition.encode(message.position, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.reason !== 0) {
+      writer.uint32(16).int32(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): SkippedDeadLetter {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseSkippedDeadLetter();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.position = DeadLetterPosition.decode(reader, reader.uint32());
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.reason = reader.int32() as any;
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<SkippedDeadLetter>): SkippedDeadLetter {
+    return SkippedDeadLetter.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SkippedDeadLetter>): SkippedDeadLetter {
+    const message = createBaseSkippedDeadLetter();
+    message.position = (object.position !== undefined && object.position !== null)
+      ? DeadLetterPosition.fromPartial(object.position)
+      : undefined;
+    message.reason = object.reason ?? 0;
     return message;
   },
 };
@@ -3275,6 +4611,45 @@ export const ShareServiceDefinition = {
       requestType: WriteShareGroupStateRequest,
       requestStream: false,
       responseType: WriteShareGroupStateResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Pauses or resumes deliveries, and leaves the rest of the group's configuration unchanged. */
+    pauseShareGroup: {
+      name: "PauseShareGroup",
+      requestType: PauseShareGroupRequest,
+      requestStream: false,
+      responseType: PauseShareGroupResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Lists one page of a group's dead letters that have not been redriven or discarded. */
+    listDeadLetters: {
+      name: "ListDeadLetters",
+      requestType: ListDeadLettersRequest,
+      requestStream: false,
+      responseType: ListDeadLettersResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Delivers dead letters to their group again, under their original topic, partition and offset. No topic is written
+     * to, so other consumers see no duplicate. Repeated and concurrent calls redrive each dead letter once.
+     */
+    redriveDeadLetters: {
+      name: "RedriveDeadLetters",
+      requestType: RedriveDeadLettersRequest,
+      requestStream: false,
+      responseType: RedriveDeadLettersResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Closes dead letters without delivering them. They remain in the dead letter topic until retention deletes them. */
+    discardDeadLetters: {
+      name: "DiscardDeadLetters",
+      requestType: DiscardDeadLettersRequest,
+      requestStream: false,
+      responseType: DiscardDeadLettersResponse,
       responseStream: false,
       options: {},
     },

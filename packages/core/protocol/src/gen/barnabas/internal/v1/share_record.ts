@@ -13,12 +13,14 @@ import { ShareGroupSettings } from "../../v1/share_service.js";
 export interface ShareKey {
   /** The share group. */
   groupId: string;
-  /** Types 2 and 3: the topic. */
+  /** Types 2 to 4: the topic. */
   topicId: string;
-  /** Types 2 and 3: the partition, from 0. */
+  /** Types 2 to 4: the partition, from 0. */
   partition: number;
   /** Type 3: the page, which is the offset divided by 256. */
   page: number;
+  /** Type 4: the record's offset. */
+  offset?: number | undefined;
 }
 
 /** Type 1: a share group. */
@@ -39,6 +41,11 @@ export interface ShareGroupValue {
 export interface SharePartitionValue {
   /** All records before this offset are finished. */
   startOffset: number;
+  /**
+   * The partition holds the group's dead letters, and those that are finished have been redriven or discarded. Requires
+   * queue.version 1.
+   */
+  deadLetters?: boolean | undefined;
 }
 
 /** Type 3: the state of 256 records. It replaces their previous state. */
@@ -59,10 +66,33 @@ export interface ShareTry {
   dueMs: number;
   /** Set once delivery is abandoned. The record is then written to the dead letter topic with this reason. */
   deadReason: string;
+  /** Set while the caller of an abandoned request has yet to get a failure reply: the reply's code. */
+  failureCode?:
+    | string
+    | undefined;
+  /** Only the failure reply remains to be written. */
+  replyOnly?: boolean | undefined;
+}
+
+/**
+ * Type 4: a redriven record. It is unfinished while this entry exists, whatever the start offset and the pages say, and
+ * its content is that of its dead letter. Requires queue.version 1.
+ */
+export interface ShareRedrivenValue {
+  /** The topic that holds the dead letter. */
+  letterTopicId: string;
+  /** The dead letter's partition. */
+  letterPartition: number;
+  /** The dead letter's offset. */
+  letterOffset: number;
+  /** When it was redriven, in milliseconds since 1970. */
+  redrivenMs: number;
+  /** Its deliveries since then; absent if none has ended. `index` is unused. */
+  tried: ShareTry | undefined;
 }
 
 function createBaseShareKey(): ShareKey {
-  return { groupId: "", topicId: "", partition: 0, page: 0 };
+  return { groupId: "", topicId: "", partition: 0, page: 0, offset: undefined };
 }
 
 export const ShareKey = {
@@ -78,6 +108,9 @@ export const ShareKey = {
     }
     if (message.page !== 0) {
       writer.uint32(32).int64(message.page);
+    }
+    if (message.offset !== undefined) {
+      writer.uint32(40).int64(message.offset);
     }
     return writer;
   },
@@ -117,6 +150,13 @@ export const ShareKey = {
 
           message.page = longToNumber(reader.int64() as Long);
           continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.offset = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -135,6 +175,7 @@ export const ShareKey = {
     message.topicId = object.topicId ?? "";
     message.partition = object.partition ?? 0;
     message.page = object.page ?? 0;
+    message.offset = object.offset ?? undefined;
     return message;
   },
 };
@@ -211,13 +252,16 @@ export const ShareGroupValue = {
 };
 
 function createBaseSharePartitionValue(): SharePartitionValue {
-  return { startOffset: 0 };
+  return { startOffset: 0, deadLetters: undefined };
 }
 
 export const SharePartitionValue = {
   encode(message: SharePartitionValue, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     if (message.startOffset !== 0) {
       writer.uint32(8).int64(message.startOffset);
+    }
+    if (message.deadLetters !== undefined) {
+      writer.uint32(16).bool(message.deadLetters);
     }
     return writer;
   },
@@ -236,6 +280,13 @@ export const SharePartitionValue = {
 
           message.startOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.deadLetters = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -251,6 +302,7 @@ export const SharePartitionValue = {
   fromPartial(object: DeepPartial<SharePartitionValue>): SharePartitionValue {
     const message = createBaseSharePartitionValue();
     message.startOffset = object.startOffset ?? 0;
+    message.deadLetters = object.deadLetters ?? undefined;
     return message;
   },
 };
@@ -312,7 +364,7 @@ export const SharePageValue = {
 };
 
 function createBaseShareTry(): ShareTry {
-  return { index: 0, deliveries: 0, dueMs: 0, deadReason: "" };
+  return { index: 0, deliveries: 0, dueMs: 0, deadReason: "", failureCode: undefined, replyOnly: undefined };
 }
 
 export const ShareTry = {
@@ -328,6 +380,12 @@ export const ShareTry = {
     }
     if (message.deadReason !== "") {
       writer.uint32(34).string(message.deadReason);
+    }
+    if (message.failureCode !== undefined) {
+      writer.uint32(42).string(message.failureCode);
+    }
+    if (message.replyOnly !== undefined) {
+      writer.uint32(48).bool(message.replyOnly);
     }
     return writer;
   },
@@ -367,6 +425,20 @@ export const ShareTry = {
 
           message.deadReason = reader.string();
           continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.failureCode = reader.string();
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.replyOnly = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -385,6 +457,99 @@ export const ShareTry = {
     message.deliveries = object.deliveries ?? 0;
     message.dueMs = object.dueMs ?? 0;
     message.deadReason = object.deadReason ?? "";
+    message.failureCode = object.failureCode ?? undefined;
+    message.replyOnly = object.replyOnly ?? undefined;
+    return message;
+  },
+};
+
+function createBaseShareRedrivenValue(): ShareRedrivenValue {
+  return { letterTopicId: "", letterPartition: 0, letterOffset: 0, redrivenMs: 0, tried: undefined };
+}
+
+export const ShareRedrivenValue = {
+  encode(message: ShareRedrivenValue, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.letterTopicId !== "") {
+      writer.uint32(10).string(message.letterTopicId);
+    }
+    if (message.letterPartition !== 0) {
+      writer.uint32(16).int32(message.letterPartition);
+    }
+    if (message.letterOffset !== 0) {
+      writer.uint32(24).int64(message.letterOffset);
+    }
+    if (message.redrivenMs !== 0) {
+      writer.uint32(32).int64(message.redrivenMs);
+    }
+    if (message.tried !== undefined) {
+      ShareTry.encode(message.tried, writer.uint32(42).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ShareRedrivenValue {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseShareRedrivenValue();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.letterTopicId = reader.string();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.letterPartition = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.letterOffset = longToNumber(reader.int64() as Long);
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.redrivenMs = longToNumber(reader.int64() as Long);
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.tried = ShareTry.decode(reader, reader.uint32());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ShareRedrivenValue>): ShareRedrivenValue {
+    return ShareRedrivenValue.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShareRedrivenValue>): ShareRedrivenValue {
+    const message = createBaseShareRedrivenValue();
+    message.letterTopicId = object.letterTopicId ?? "";
+    message.letterPartition = object.letterPartition ?? 0;
+    message.letterOffset = object.letterOffset ?? 0;
+    message.redrivenMs = object.redrivenMs ?? 0;
+    message.tried = (object.tried !== undefined && object.tried !== null)
+      ? ShareTry.fromPartial(object.tried)
+      : undefined;
     return message;
   },
 };
