@@ -1,5 +1,5 @@
-/** Injected bugs in queues, at least one for each check in record-locks.ts, ledger.ts and committed-state.ts. */
-import type { ShareGroup, ShareShard } from '@barnabas/broker/parts';
+/** Injected bugs in queues, at least one for each check in record-locks.ts, ledger.ts, committed-state.ts and operations.ts. */
+import type { OpenLetters, ShareGroup, ShareShard } from '@barnabas/broker/parts';
 import { v1 } from '@barnabas/protocol';
 import type { ClusterBug, BugContext } from '../cluster/injected-bugs/injected-bug.js';
 import { withOverrides } from '../kernel/overrides.js';
@@ -7,6 +7,7 @@ import { withOverrides } from '../kernel/overrides.js';
 export interface QueueBug extends ClusterBug {
   /** Called once for each coordinator shard, after it is loaded. */
   shard?(shard: ShareShard, context: BugContext): void;
+  letters?(letters: OpenLetters): void;
 }
 
 export const NO_QUEUE_BUG: QueueBug = { name: 'none', description: 'no bug is injected', caughtBy: [] };
@@ -139,7 +140,58 @@ const deliverBeforePredecessorCommits: QueueBug = {
   },
 };
 
+function changeAction(letters: OpenLetters, action: Parameters<OpenLetters['close']>[2]): void {
+  const { close } = letters;
+  letters.close = (groupId, selection) => close.call(letters, groupId, selection, action);
+}
+
+export const OPERATION_BUGS: readonly QueueBug[] = [
+  {
+    name: 'forget-redrives',
+    description: 'a redrive closes a dead letter without delivering it',
+    caughtBy: ['redriven'],
+    letters: (letters) => changeAction(letters, 'discard'),
+  },
+  {
+    name: 'revive-discards',
+    description: 'a discard redrives the dead letter',
+    caughtBy: ['discarded'],
+    letters: (letters) => changeAction(letters, { includeRequests: true }),
+  },
+  {
+    name: 'append-redrives',
+    description: 'a redriven record that fails again is appended to its topic',
+    caughtBy: ['duplicate'],
+    shard: (shard) => {
+      const { deadLetters } = shard;
+      shard.deadLetters = (...request) =>
+        deadLetters.apply(shard, request).map((one) => (one.letterOffset === undefined ? one : { ...one, dueMs: 1 }));
+    },
+  },
+  {
+    name: 'silent-failures',
+    description: 'an abandoned request gets no failure reply',
+    caughtBy: ['failure-replies'],
+    shard: (shard) =>
+      changeAcknowledge(shard, (real) => (groupId, memberId, request, now) => {
+        const partition = shard.group(groupId)?.partition(request.topicId, request.partition);
+        for (const offset of request.offsets)
+          Object.assign(partition?.find(offset) ?? {}, { wantsFailureReply: false });
+        return real(groupId, memberId, request, now);
+      }),
+  },
+  {
+    name: 'ignore-pauses',
+    description: 'a pause is confirmed without being stored',
+    caughtBy: ['paused'],
+    shard: (shard) => {
+      shard.pause = () => ({ records: [], response: undefined });
+    },
+  },
+];
+
 export const QUEUE_BUGS: readonly QueueBug[] = [
   ...[forgetAccepts, acceptNeighbours, dropRejected, ignoreKeys],
   ...[shortLocks, uncountedTimeouts, earlyDeliveries, deliverBeforePredecessorCommits],
+  ...OPERATION_BUGS,
 ];

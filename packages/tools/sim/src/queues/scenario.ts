@@ -11,8 +11,9 @@ import { run } from '../kernel/scenario-run.js';
 import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { DIRECTED_QUEUE_SCENARIOS, DirectedQueuesRun } from './directed.js';
-import { NO_QUEUE_BUG, QUEUE_BUGS } from './injected-bugs.js';
+import { NO_QUEUE_BUG, OPERATION_BUGS, QUEUE_BUGS } from './injected-bugs.js';
 import type { QueueBug } from './injected-bugs.js';
+import { OperatedQueuesRun } from './operations.js';
 import { QueueSender } from './sender.js';
 import { WorkerSlot } from './worker.js';
 import { QueuesWorld } from './world.js';
@@ -34,6 +35,8 @@ export const queuesScenario: Scenario = {
     'coordinator faults': 40,
     'workers that died': 40,
     'workers that closed': 40,
+    'dead letters redriven': 5,
+    'dead letters discarded': 2,
   },
   run: (options: RunOptions) => run('queues', options, () => createRun(options)),
 };
@@ -41,6 +44,8 @@ export const queuesScenario: Scenario = {
 function createRun(options: RunOptions): ScenarioRun {
   const bug = QUEUE_BUGS.find(({ name }) => name === options.bug) ?? NO_QUEUE_BUG;
   const directed = DIRECTED_QUEUE_SCENARIOS.get(options.directed ?? bug.name);
+  const isOperated = bug === NO_QUEUE_BUG ? options.seed % 4 === 3 : OPERATION_BUGS.includes(bug);
+  if (isOperated && directed === undefined) return new OperatedQueuesRun(options, bug);
   return directed === undefined ? new QueuesRun(options, bug) : new DirectedQueuesRun(options.seed, bug, directed);
 }
 

@@ -7,7 +7,7 @@ import { Outages } from '../cluster/outages.js';
 import { CommittedQueueState } from './committed-state.js';
 import { RecordLockChecks } from './record-locks.js';
 import { QueueLedger } from './ledger.js';
-import { QUEUE, planClusterOfQueues, planQueues } from './plan.js';
+import { QUEUE, planClusterOfQueues, planClusterWithReplies, planQueues } from './plan.js';
 import type { QueuesPlan } from './plan.js';
 import type { QueueBug } from './injected-bugs.js';
 
@@ -22,12 +22,14 @@ export class QueuesWorld extends Cluster {
     override readonly bug: QueueBug,
     /** The plan of a directed scenario. By default, the seed determines it. */
     directed?: QueuesPlan,
+    /** The run has the operator and the checks of operations.ts, since a redrive restarts a record's delivery counts. */
+    private readonly isOperated = false,
   ) {
     const observer: { -readonly [K in keyof ClusterObserver]: ClusterObserver[K] } = {};
-    super(seed, bug, planClusterOfQueues, observer);
+    super(seed, bug, isOperated ? planClusterWithReplies : planClusterOfQueues, observer);
     this.queues = directed ?? planQueues(this.rng);
     const now = (): number => this.scheduler.events;
-    const committed = new CommittedQueueState(now);
+    const committed = new CommittedQueueState(now, !isOperated);
     this.committed = committed;
     this.ledger = new QueueLedger(committed, now);
     observer.committed = (partition, batch) => this.runCheck(() => committed.take(partition, batch));
@@ -49,6 +51,8 @@ export class QueuesWorld extends Cluster {
         this.#existing.add(running.runner.shard);
         this.counters.count('share coordinators loaded');
         this.bug.shard?.(running.runner.shard, this);
+        this.bug.letters?.(running.runner.openLetters);
+        if (this.isOperated) continue;
         new RecordLockChecks(running.runner.shard, {
           groups: this.queues.groups,
           runCheck: (check) => this.runCheck(check),
