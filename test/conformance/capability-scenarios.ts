@@ -28,6 +28,48 @@ export async function requestReply(lane: Lane, requesters: readonly Lane[] = [la
   await replyInAddedPartition(lane, topic);
 }
 
+/** A failure reaches the caller with its code and message, and a handler that has succeeded does not run again. */
+export async function requestFailures(lane: Lane, requesters: readonly Lane[] = [lane]): Promise<void> {
+  const { observer } = lane.options;
+  const topic = `${lane.name}.failures`;
+  await lane.createTopics([topic, `${topic}.replies`, `${topic}.dead`], 1);
+  const command = { op: 'request', topic, timeoutMs: 120_000 } as const;
+  const failureOf = async ({ driver }: Lane, n: number, requireWorker = false): Promise<string> => {
+    const request = driver.start({ ...command, n, requireWorker });
+    await waitFor('the request to end', () => request.end !== undefined);
+    return request.end?.message ?? '';
+  };
+  assert.match(await failureOf(lane, 1, true), /failed with NO_WORKER/);
+  const server = lane.driver.start({ op: 'serve', topic });
+  await Promise.all(
+    requesters.map(async (requester) => {
+      assert.match(await failureOf(requester, 404), /failed with NOT_FOUND: no such item/);
+      assert.match(await failureOf(requester, 503), /failed with BUSY: try later/);
+      assert.match(await failureOf(requester, 413), /failed with REPLY_NOT_SENT/);
+    }),
+  );
+  await observer.queue(topic).send({ value: '2', headers: { 'barnabas.reply.to': 'not a topic name' } });
+  await waitFor('the queue to be empty', async () => {
+    const [group] = await observer.admin().shareGroups().describe([topic]);
+    return server.numbers.includes(2) && group?.partitions.every(({ depth }) => depth === 0) === true;
+  });
+  await waitFor('the worker to be noticed', async () => {
+    const request = lane.driver.start({ ...command, n: 3, requireWorker: true });
+    await waitFor('the request to end', () => request.end !== undefined);
+    return request.numbers[0] === -3;
+  });
+  await lane.driver.stop(server);
+  const runs = [1, 2, 404, 413, 503].map((n) => server.numbers.filter((one) => one === n).length);
+  assert.deepEqual(runs, [0, 1, requesters.length, requesters.length, 5 * requesters.length]);
+
+  const filtered = lane.driver.start({ op: 'serve', topic, keyPrefix: 'eu-' });
+  await observer.queue(topic).send({ key: 'us-1', value: '4' });
+  await observer.queue(topic).send({ key: 'eu-1', value: '5' });
+  await waitFor('the matching record', () => filtered.numbers.includes(5));
+  await lane.driver.stop(filtered);
+  assert.deepEqual(filtered.numbers, [5]);
+}
+
 /** Lets a request time out, and waits until it has expired by the cluster's clock, which a client only estimates. */
 async function storeExpiredRequest({ driver, options: { observer } }: Lane, topic: string): Promise<void> {
   const consumer = observer.consumer();

@@ -117,10 +117,21 @@ export type Command =
   | { op: 'finish'; target: number; delivery: number; outcome: Outcome }
   /** Commits for a service, which prints `commitFailed` for any commit that fails. */
   | { op: 'commit'; target: number }
-  /** Prints `job`, and replies to request n with -n. */
-  | { op: 'serve'; topic: string }
+  /**
+   * Prints `job`, and replies to request n with -n.
+   * It rejects 404 with NOT_FOUND, retries 503 with BUSY after 10 ms instead of its backoff of ten minutes, and returns
+   * 2 MB for 413. `keyPrefix` sets the group's filter and a rate limit.
+   */
+  | { op: 'serve'; topic: string; keyPrefix?: string }
   /** Prints the reply as `record`. */
-  | { op: 'request'; topic: string; n: number; timeoutMs: number; headers?: Record<string, string> }
+  | {
+      op: 'request';
+      topic: string;
+      n: number;
+      timeoutMs: number;
+      requireWorker?: boolean;
+      headers?: Record<string, string>;
+    }
   /** Prints `written` with the last offset, or `conflict` with the actual one. */
   | { op: 'append'; topic: string; key: string; numbers: number[]; lastOffset?: number; endOffset?: number }
   /** Prints `record` for each record of the key. */

@@ -11,6 +11,7 @@ import {
   concurrentHandlers,
   conditionalAppends,
   patterns,
+  requestFailures,
   requestReply,
   slowKey,
 } from './capability-scenarios.js';
@@ -328,5 +329,6 @@ export const SCENARIOS = {
   idle,
   'pipelined-failures': pipelinedFailures,
   'client-killed': clientKilled,
+  'request-failures': inEachLibrary(requestFailures),
   ...SHORT_SCENARIOS,
 };

@@ -4,8 +4,8 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BarnabasClient, BarnabasError, conflictOf, RejectRecord } from '@barnabas/client';
-import type { Consumer, ConsumerRecord, Queue, TopicPartition } from '@barnabas/client';
+import { BarnabasClient, BarnabasError, conflictOf, RejectRecord, RetryRecord } from '@barnabas/client';
+import type { Consumer, ConsumerRecord, TopicPartition } from '@barnabas/client';
 import { present } from '@barnabas/common';
 import type { CompressionType } from '@barnabas/protocol';
 import type { Outcome, ServiceCommand } from '../driver.js';
@@ -47,6 +47,7 @@ interface Command extends Omit<ServiceCommand, 'op'> {
   readonly outcome: Outcome;
   readonly n: number;
   readonly timeoutMs: number;
+  readonly requireWorker?: boolean;
   readonly headers?: Record<string, string>;
   readonly key: string;
   readonly numbers: readonly number[];
@@ -59,7 +60,6 @@ type Operation = (command: Command, stopped: AbortSignal) => Promise<void>;
 const FROM_EARLIEST = { autoOffsetReset: 'earliest', isolationLevel: 'read_committed' } as const;
 const running = new Map<number, { readonly stop: AbortController; readonly ended: Promise<void> }>();
 const services = new Map<number, Service>();
-const queues = new Map<string, Queue>();
 let newClient: (() => BarnabasClient) | undefined;
 let connected: BarnabasClient | undefined;
 
@@ -227,19 +227,24 @@ const finish: Operation = async ({ target, delivery, outcome }) =>
 
 const commit: Operation = ({ target }) => present(services.get(target), 'the service').commit();
 
-const serve: Operation = async ({ id, topic }, stopped) => {
-  const queue = client().queue(topic);
+const serve: Operation = async ({ id, topic, keyPrefix }, stopped) => {
+  const controls = keyPrefix === undefined ? {} : { filter: { keyPrefix }, maxRecordsPerSecond: 1_000 };
+  const queue = client().queue(topic, { retryBackoffMs: 600_000, retryBackoffMaxMs: 600_000, ...controls });
   const worker = queue.process((record) => {
-    emit(id, 'job', { n: numberOf(record) });
-    return `${-numberOf(record)}`;
+    const n = numberOf(record);
+    emit(id, 'job', { n });
+    if (n === 404) throw new RejectRecord('no such item', { code: 'NOT_FOUND' });
+    if (n === 503) throw new RetryRecord('try later', { code: 'BUSY', delayMs: 10 });
+    return n === 413 ? Buffer.alloc(2_000_000) : `${-n}`;
   });
   await Promise.race([worker.done, once(stopped, 'abort')]).finally(() => queue.close());
 };
 
-const request: Operation = async ({ id, topic, n, timeoutMs, headers = {} }) => {
-  const queue = queues.get(topic) ?? client().queue(topic);
-  queues.set(topic, queue);
-  emit(id, 'record', { n: numberOf(await queue.request({ value: `${n}`, headers }, { timeoutMs })) });
+const request: Operation = async ({ id, topic, n, timeoutMs, headers = {}, requireWorker = false }) => {
+  const reply = await client()
+    .queue(topic)
+    .request({ value: `${n}`, headers }, { timeoutMs, requireWorker });
+  emit(id, 'record', { n: numberOf(reply) });
 };
 
 const append: Operation = async ({ id, topic, key, numbers, lastOffset, endOffset }) => {
