@@ -3,6 +3,7 @@ import { generateKeyPairSync, sign } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { discardDeadLetters, listDeadLetters } from '@barnabas/client';
 import { v1 } from '@barnabas/protocol';
 import { Kafka, logLevel } from 'kafkajs';
 import { ScramClient } from '../../packages/core/rpc/src/sasl/scram-exchange.js';
@@ -310,4 +311,31 @@ test('metrics require DESCRIBE on the cluster, and probes require no permission'
       config: { 'listener.security.protocol.map': 'CLIENT:PLAINTEXT', 'http.metrics.require.credentials': true },
     }),
   ).rejects.toThrow(/cannot authenticate HTTP callers/);
+});
+
+test('dead letters need the ACLs with which a user could consume and resend them', async () => {
+  await admin().createTopics(['letters', 'letters.dead'].map((name) => ({ name, partitions: 1 })));
+  await admin().shareGroups().alterConfig('letters', { deadLetterTopic: 'letters.dead' });
+  await admin()
+    .shareGroups()
+    .alterOffsets('letters', [{ topic: 'letters', partition: 0, startOffset: 0 }]);
+  await admin()
+    .acls()
+    .create([{ principal: 'User:ann', operation: 'DESCRIBE', resourceType: 'GROUP', resourceName: 'letters' }]);
+  const ann = secured.client('ann').admin();
+  const allowed = async (): Promise<string> => {
+    const calls = [
+      listDeadLetters(ann, 'letters').next(),
+      discardDeadLetters(ann, 'letters', 'all'),
+      ann.shareGroups().redrive('letters'),
+    ];
+    return (await Promise.allSettled(calls)).map(({ status }) => Number(status === 'fulfilled')).join('');
+  };
+  expect(await allowed()).toBe('000');
+  await allow('User:ann', 'READ', 'TOPIC', 'letters.dead');
+  await until(async () => (await allowed()) === '100');
+  await allow('User:ann', 'READ', 'GROUP', 'letters.redrive');
+  await until(async () => (await allowed()) === '110');
+  await allow('User:ann', 'WRITE', 'TOPIC', 'letters');
+  await until(async () => (await allowed()) === '111');
 });

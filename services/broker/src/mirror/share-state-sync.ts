@@ -93,11 +93,16 @@ export class ShareStateSync {
     const ends = await this.admin.listOffsets(
       partitions.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' as const })),
     );
+    const endOf = new Map(partitions.map((partition, index) => [keyOf(partition), ends[index]?.offset ?? 0]));
     return partitions.map((partition, index) => {
       const endOffset = ends[index]?.offset ?? 0;
       const kept = clipped(partition, endOffset);
       if (!isSame(asState(kept), asState(partition))) onCapped(partition.topic, partition.partition, endOffset);
-      return kept;
+      const records = kept.redriven?.records.filter(
+        ({ deadLetterTopic, deadLetter }) =>
+          (deadLetter?.offset ?? 0) < (endOf.get(`${deadLetter?.partition}/${deadLetterTopic}`) ?? 0),
+      );
+      return { ...kept, redriven: records?.length ? { records } : undefined };
     });
   }
 

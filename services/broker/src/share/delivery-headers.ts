@@ -86,10 +86,13 @@ export function withoutSpentState(record: v1.ConsumedRecord): v1.ConsumedRecord 
     if (count > 0) spent.set(entryOf(header), count - 1);
     else live.set(header.key, header);
   }
-  const isKept = (header: v1.Header): boolean =>
-    isStateHeader(header)
-      ? live.get(header.key) === header
-      : !(isForwardedRequest && header.key === REQUEST_HEADERS.acceptsFailure);
+  // The caller of a dead letter has had a failure reply, which a worker on the dead letter topic must not contradict.
+  const hasFailed = headerIn(headers, ORIGINAL_TOPIC_HEADER) && headerIn(headers, REQUEST_HEADERS.acceptsFailure);
+  const isKept = (header: v1.Header): boolean => {
+    if (isStateHeader(header)) return live.get(header.key) === header;
+    if (header.key === REQUEST_HEADERS.acceptsFailure) return !isForwardedRequest;
+    return !(isForwardedRequest && hasFailed && header.key === REQUEST_HEADERS.replyTo);
+  };
   return { ...record, headers: headers.filter(isKept) };
 }
 

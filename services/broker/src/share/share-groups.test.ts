@@ -1,5 +1,5 @@
 /** Share groups through the RPCs of one broker: delivery, redelivery and dead letters. */
-import { STORAGE_VERSION } from '@barnabas/metadata';
+import { QUEUE_VERSION, STORAGE_VERSION } from '@barnabas/metadata';
 import { until } from '../../../../test/support/until.js';
 import { MemoryBudget, ReadAheadMemory, silentLogger, VirtualTime } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
@@ -365,6 +365,26 @@ test('a share group appends a released record again if retention could delete it
   ]);
   await consumer.acknowledge(1, ACCEPT);
   expect((await describeShareGroup()).partitions[1]).toMatchObject({ startOffset: 2, depth: 0 });
+});
+
+test('a redriven record and its delivery count survive a restart, and need queue.version 1', async () => {
+  const shares = () => broker.connector.channel(BROKER_ADDRESS).client(v1.ShareServiceDefinition);
+  const redrive = v1.RedriveDeadLettersRequest.create({ groupId: 'workers', selection: { all: true } });
+  const consumer = new WireConsumer({ deadLetterTopic: 'dead' });
+  await send('a');
+  await consumer.got(1);
+  await consumer.acknowledge(0, REJECT);
+  await dead();
+  await broker.controller.setFeatureLevel(QUEUE_VERSION, 0);
+  const none = v1.DiscardDeadLettersRequest.create({ groupId: 'workers' });
+  await until(async () => (await shares().discardDeadLetters(none)).error?.code === v1.ErrorCode.UNSUPPORTED_VERSION);
+  expect((await shares().redriveDeadLetters(redrive)).error?.message).toMatch(/features upgrade.*queue.version=1/);
+  await broker.controller.setFeatureLevel(QUEUE_VERSION, 1);
+  await until(async () => (await shares().redriveDeadLetters(redrive)).redriven === 1);
+  expect(await consumer.got(2)).toEqual(['a/1', 'a/1']);
+  await consumer.acknowledge(1, RELEASE);
+  broker = await broker.restart({ config });
+  expect(await new WireConsumer().got(1)).toEqual(['a/2']);
 });
 
 describe('large records', () => {

@@ -412,6 +412,36 @@ test('share group configs override the settings that its consumers request', asy
   await barnabas(['share-groups', 'delete', 'parcels']);
 });
 
+test('share-groups lists, discards and redrives selected dead letters, and pauses a group', async () => {
+  client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
+  const groups = (...args: string[]) => barnabas(['share-groups', ...args]);
+  const queue = client.queue('mail', { deliveryCountLimit: 1 });
+  const worker = queue.process(() => Promise.reject(new Error('down')));
+  for (const value of ['a', 'b']) await queue.send({ key: 'k', value });
+  await until(async () => /^0:1 +mail +0 +1 +1 +\S+ +k +.*down$/m.test((await groups('dead-letters', 'mail')).out));
+  expect((await groups('pause', 'mail')).err).toBe('paused group mail\n');
+  const settings = [
+    'barnabas.share.max.records.per.second=0.5',
+    'barnabas.share.filter={"key":"k","headers":{"a":"1"}}',
+  ];
+  for (const setting of settings) await barnabas(['configs', 'alter', '--group', 'mail', '--set', setting]);
+  expect((await client.admin().shareGroups().describe(['mail']))[0]?.config).toEqual({
+    paused: true,
+    maxRecordsPerSecond: 0.5,
+    filter: { key: 'k', headers: { a: '1' } },
+  });
+  expect((await groups('discard', 'mail')).code).toBe(2);
+  expect((await groups('discard', 'mail', '0:0')).err).toBe('discarded 1 dead letter\n');
+  expect(JSON.parse((await groups('dead-letters', 'mail', '--json')).out)).toMatchObject([{ id: '0:1', value: 'b' }]);
+  expect(await groups('redrive', 'mail', '0:0', '0:1')).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/^redrove 1 dead letter\nskipped 1 dead letter \(0:0\): already/) as string,
+  });
+  await worker.close();
+  expect((await groups('resume', 'mail')).err).toBe('resumed group mail\n');
+  await groups('delete', 'mail', 'mail.redrive');
+});
+
 test('share-groups shows queue depth, redrives dead letters, and resets and deletes a group', async () => {
   client = new BarnabasClient({ bootstrap: node.bootstrap ?? '' });
   const queue = client.queue('jobs', { deliveryCountLimit: 1 });

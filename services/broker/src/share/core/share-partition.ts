@@ -151,8 +151,9 @@ export class SharePartition {
   }
 
   /** Whether this delivery depends on records in the coordinator's log that may not be committed yet. */
-  isUnsettled({ deliveries, keyHash }: Entry): boolean {
-    return deliveries > 1 || (keyHash >= 0 && (this.gate !== undefined || this.#unsettled.has(keyHash)));
+  isUnsettled({ deliveries, keyHash, letterTimestampMs }: Entry): boolean {
+    if (deliveries > 1 || letterTimestampMs !== undefined) return true;
+    return keyHash >= 0 && (this.gate !== undefined || this.#unsettled.has(keyHash));
   }
 
   get canBufferMore(): boolean {
