@@ -13,7 +13,7 @@ import {
 import type { Admin, ConsumerRecord, DeadLetter, QueueMessage, QueueOptions, QueueRecord } from '@barnabas/client';
 import { REQUEST_HEADERS, v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
-import { redrive as redriveByAppending } from '../../packages/libraries/client/src/queue/redrive.js';
+import { redrive as redriveByAppending } from '../../packages/libraries/client/src/admin/share-redrive.js';
 import { RecordedStream } from '../../services/broker/src/test-kit/requests.js';
 import { startTestNode } from '../support/test-node.js';
 import { until } from '../support/until.js';

@@ -7,7 +7,7 @@ import type { QueueOptions } from '../options/queue-options.js';
 import type { TopicPartition } from '../records/records.js';
 import { fromWireFilter, isRecordFilter, toWireFilter } from '../records/record-filter.js';
 import type { RecordFilter } from '../records/record-filter.js';
-import { redrive } from '../queue/redrive.js';
+import { redrive } from './share-redrive.js';
 import { redrivePages } from './share-letter-pages.js';
 
 /** A summary of a share group. */

@@ -8,8 +8,8 @@
  */
 import { sleep } from '@barnabas/common';
 import { BarnabasError, REQUEST_HEADERS, v1 } from '@barnabas/protocol';
-import { withoutError } from '../admin/share-letter-pages.js';
-import type { ShareCall } from '../admin/share-letter-pages.js';
+import { withoutError } from './share-letter-pages.js';
+import type { ShareCall } from './share-letter-pages.js';
 import { Consumer } from '../consumer/consumer.js';
 import type { ConsumerRecord } from '../records/records.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
@@ -17,9 +17,9 @@ import { listOffsets } from '../offsets/list-offsets.js';
 import { internalLoop } from '../loops/loop-body.js';
 import { MAX_MESSAGE_BYTES } from '../options/option-table.js';
 import { Producer } from '../producer/producer.js';
-import { QueueConsumer } from './queue-consumer.js';
-import { QUEUE_HEADERS, headerOf } from './queue-records.js';
-import type { QueueRecord } from './queue-records.js';
+import { QueueConsumer } from '../queue/queue-consumer.js';
+import { QUEUE_HEADERS, headerOf } from '../queue/queue-records.js';
+import type { QueueRecord } from '../queue/queue-records.js';
 
 const DEAD_LETTER = '__dlq.errors.';
 /** Headers that have already taken effect and are removed. Otherwise an expired record would expire again. */
