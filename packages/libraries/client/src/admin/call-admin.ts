@@ -198,7 +198,8 @@ export class CallAdmin {
     const run = async (first: Channel, options: CallOptions): Promise<T> => {
       let cause = '';
       let unreachable: BarnabasError | undefined;
-      for (const channel of new Set([first, ...router.bootstrapChannels])) {
+      const bootstrap = router.bootstrap?.map((address) => router.channel(address)) ?? [];
+      for (const channel of new Set([first, ...bootstrap])) {
         try {
           return await request(channel.client(v1.CallServiceDefinition), options);
         } catch (error) {

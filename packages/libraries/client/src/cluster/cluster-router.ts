@@ -48,6 +48,8 @@ export class ClusterRouter<Env extends Environment = Environment> {
   readonly view: ClusterView;
   /** @internal Logs warnings about long waits. */
   readonly waits?: WaitWarnings | undefined;
+  /** @internal The bootstrap addresses, for services that only gateways have. */
+  readonly bootstrap?: readonly string[];
   readonly #parts: ClusterRouterParts<Env>;
   readonly #endpoints: BrokerEndpoints;
   #isClosed = false;
@@ -56,6 +58,7 @@ export class ClusterRouter<Env extends Environment = Environment> {
   constructor(parts: ClusterRouterParts<Env>) {
     this.view = parts.view;
     this.waits = parts.pool.waits;
+    this.bootstrap = parts.pool.bootstrap;
     this.#parts = parts;
     this.#endpoints = new BrokerEndpoints(parts);
   }
@@ -101,12 +104,6 @@ export class ClusterRouter<Env extends Environment = Environment> {
   /** @internal Makes a call that any node can serve; see NodePool. */
   callAnyNode<T>(run: (channel: Channel, options: CallOptions) => Promise<T>, options?: NodeCallOptions): Promise<T> {
     return this.#parts.pool.call(run, options);
-  }
-
-  /** @internal The channels to the bootstrap nodes, for services that only gateways have. */
-  get bootstrapChannels(): readonly Channel[] {
-    const { pool } = this.#parts;
-    return pool.bootstrap.map((address) => pool.channel(address));
   }
 
   /**
