@@ -17,6 +17,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { chosen, endWith } from '../support/suite-helpers.js';
+import { benchCalls } from './calls-benchmarks.js';
 import { benchConditions } from './conditional-append-benchmarks.js';
 import { benchController } from './controller-benchmarks.js';
 import { benchCores } from './cores-benchmarks.js';
@@ -40,6 +41,7 @@ import { benchTenants } from './tenants-benchmarks.js';
 /** In the order in which they are measured. */
 const PARTS: Readonly<Record<string, (bench: Bench) => Promise<void>>> = {
   keyed: benchKeyed,
+  calls: benchCalls,
   libraries: benchLibraries,
   partitions: benchPartitions,
   log: benchLog,
@@ -61,6 +63,7 @@ const PARTS: Readonly<Record<string, (bench: Bench) => Promise<void>>> = {
 /** These need Go, or start clusters or databases of their own, and are measured only where `--only` names them. */
 const OPTIONAL_PARTS: ReadonlySet<string> = new Set([
   'keyed',
+  'calls',
   'libraries',
   'partitions',
   'cores',
