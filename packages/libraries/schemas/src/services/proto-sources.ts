@@ -4,6 +4,7 @@ import { messageOf } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { common } from 'protobufjs';
 import { isBuiltIn, readProtoText } from '../protobuf/proto-file.js';
+import type { ProtoFile } from '../protobuf/proto-file.js';
 
 export interface SourceFile {
   readonly path: string;
@@ -37,19 +38,21 @@ export function orderProtoFiles(given: readonly Pick<SourceFile, 'path' | 'text'
     if (importers.includes(path)) throw invalid(`The imports form a cycle: ${[...importers, path].join(' -> ')}.`);
     if (ordered.has(path)) return;
     const text = cleanText(path, source);
-    const imports = importsOf(path, text).filter((imported) => {
-      if (common.get(imported) !== null) return false;
-      const importedText = SHIPPED.test(imported)
-        ? (texts.get(imported) ?? readFileSync(require.resolve(`protobufjs/${imported}`), 'utf8'))
-        : texts.get(imported);
-      // Google's other files mostly define options. One that defines a type in use is reported with that type.
-      if (importedText === undefined && isBuiltIn(imported)) return false;
-      if (importedText === undefined) {
-        throw invalid(`${path} imports ${imported}, which is missing. Supply it with exactly that path.`);
-      }
-      visit(imported, importedText, [...importers, path]);
-      return true;
-    });
+    const imports = parse(path, text)
+      .imports.map((one) => one.path)
+      .filter((imported) => {
+        if (common.get(imported) !== null) return false;
+        const importedText = SHIPPED.test(imported)
+          ? (texts.get(imported) ?? readFileSync(require.resolve(`protobufjs/${imported}`), 'utf8'))
+          : texts.get(imported);
+        // Google's other files mostly define options. One that defines a type in use is reported with that type.
+        if (importedText === undefined && isBuiltIn(imported)) return false;
+        if (importedText === undefined) {
+          throw invalid(`${path} imports ${imported}, which is missing. Supply it with exactly that path.`);
+        }
+        visit(imported, importedText, [...importers, path]);
+        return true;
+      });
     ordered.set(path, { path, text, imports });
   };
   visit(first.path, first.text, []);
@@ -63,10 +66,28 @@ function cleanText(path: string, text: string): string {
   return clean;
 }
 
-function importsOf(path: string, text: string): readonly string[] {
+function parse(path: string, text: string): ProtoFile {
   try {
-    return readProtoText(text).imports.map((imported) => imported.path);
+    return readProtoText(text);
   } catch (error) {
     throw invalid(`Cannot parse ${path}: ${messageOf(error)}`);
   }
+}
+
+export interface ProtoOutline {
+  /** The full names of its services. */
+  readonly services: readonly string[];
+  /** Its direct imports, except the well-known types. An optional one may be omitted from a registration. */
+  readonly imports: readonly { readonly path: string; readonly isOptional: boolean }[];
+}
+
+/** Lists what a tool needs to know to collect the files of a registration. Throws INVALID_SCHEMA. */
+export function outlineProtoFile(path: string, text: string): ProtoOutline {
+  const { services, imports, package: scope } = parse(path, cleanText(path, text));
+  return {
+    services: services.map(({ name }) => (scope === '' ? name : `${scope}.${name}`)),
+    imports: imports
+      .filter((one) => common.get(one.path) === null && !SHIPPED.test(one.path))
+      .map((one) => ({ path: one.path, isOptional: isBuiltIn(one.path) })),
+  };
 }

@@ -23,7 +23,7 @@ const STATES: ReadonlyMap<string, Colour> = new Map([
   ...['Assigning', 'Reconciling', 'PAUSED', 'STOPPED', 'UNASSIGNED', 'starting'].map(
     (word) => [word, 'yellow'] as const,
   ),
-  ...['Dead', 'FAILED', 'fenced', 'offline', 'failed', 'none'].map((word) => [word, 'red'] as const),
+  ...['Dead', 'FAILED', 'TARGET_DOWN', 'fenced', 'offline', 'failed', 'none'].map((word) => [word, 'red'] as const),
 ]);
 
 /** Colours a table cell if it contains a state. */

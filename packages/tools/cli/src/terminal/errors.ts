@@ -5,6 +5,7 @@
 import { messageOf } from '@barnabas/common/values';
 import { CliError, EXIT_FAILED, EXIT_USAGE } from '@barnabas/common/exit';
 import type { BarnabasError, ErrorName } from '@barnabas/protocol';
+import { printable } from './printable.js';
 
 export * from '@barnabas/common/exit';
 
@@ -101,7 +102,7 @@ function systemCode(error: unknown): string | undefined {
 /** The line for standard error. */
 export function errorLine({ text, code }: Explanation, json: boolean): string {
   if (json) return JSON.stringify({ error: { code: code ?? null, message: text } });
-  const line = text.trim().replaceAll(/\s*\n\s*/g, '; ');
+  const line = printable(text.trim().replaceAll(/\s*\n\s*/g, '; '));
   return code === undefined ? `barnabas: ${line}` : `barnabas: ${line} [${code}]`;
 }
 

@@ -57,10 +57,15 @@ async function namesOfReference(): Promise<readonly string[]> {
   return [...new Set(names)];
 }
 
-async function fetchNames(client: BarnabasClient, wanted: 'topics' | 'groups' | 'brokers'): Promise<readonly string[]> {
+async function fetchNames(
+  client: BarnabasClient,
+  wanted: Exclude<CompletionSource, 'files' | 'profiles' | 'explained'>,
+): Promise<readonly string[]> {
   const admin = client.admin();
   const options = { timeoutMs: LOOKUP_TIMEOUT_MS };
   if (wanted === 'topics') return (await listUserTopics(admin, options)).map(({ name }) => name);
   if (wanted === 'groups') return (await admin.listGroups(options)).map(({ groupId }) => groupId);
+  if (wanted === 'services') return (await admin.calls(options).listServices()).map(({ name }) => name);
+  if (wanted === 'subscriptions') return (await admin.calls(options).listSubscriptions()).map(({ name }) => name);
   return (await admin.describeCluster(options)).brokers.map(({ id }) => String(id));
 }

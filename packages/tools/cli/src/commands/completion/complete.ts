@@ -7,7 +7,15 @@ interface Candidate {
 }
 
 /** Completion sources that are looked up at runtime. */
-export type CompletionSource = 'files' | 'topics' | 'groups' | 'brokers' | 'profiles' | 'explained';
+export type CompletionSource =
+  | 'files'
+  | 'topics'
+  | 'groups'
+  | 'brokers'
+  | 'services'
+  | 'subscriptions'
+  | 'profiles'
+  | 'explained';
 
 export interface Completion {
   readonly candidates: readonly Candidate[];
@@ -86,12 +94,17 @@ const SOURCES: Readonly<Record<string, CompletionSource>> = {
   directory: 'files',
   'from-file': 'files',
   'data-dir': 'files',
+  'proto-files': 'files',
+  'proto-path': 'files',
+  'signing-secret-file': 'files',
 };
 
 /** Selects the completion source by option or argument name. For `name` and `config`, it depends on the command. */
 function sourceOf(name: string, command: Command): CompletionSource | undefined {
   if (command.name() === 'explain') return 'explained';
   const group = command.parent?.name();
+  if (name === 'name' && (group === 'services' || group === 'subscriptions'))
+    return command.name() === 'create' ? undefined : group;
   if (name === 'name')
     return group === 'topics' && command.name() !== 'create' ? 'topics' : group === 'profiles' ? 'profiles' : undefined;
   if (name === 'config' && group === 'topics') return undefined;

@@ -6,6 +6,7 @@ import type { Action, CommandContext } from '../../context/command-context.js';
 import { requireConfirmation } from '../../context/confirm.js';
 import type { ConfirmFlags } from '../../context/confirm.js';
 import { CliError, UsageError, hasCode } from '../../terminal/errors.js';
+import { printable } from '../../terminal/printable.js';
 
 const SKIP_REASONS: Readonly<Record<SkippedDeadLetter['reason'], string>> = {
   UNSPECIFIED: 'the server gave no known reason',
@@ -56,10 +57,16 @@ function toJson(letter: DeadLetter): object {
 }
 
 function toRow({ position, topic, partition, offset, attempts, timestamp, key, reason }: DeadLetter): string[] {
-  const line = (text: string): string => text.replaceAll(/\p{Cc}+/gu, ' ');
   const time = new Date(timestamp).toJSON() ?? '-';
-  const shortKey = line(textOf(key) ?? '-').slice(0, MAX_CELL_CHARACTERS);
-  return [idOf(position), line(topic), ...[partition, offset, attempts].map(String), time, shortKey, line(reason)];
+  const shortKey = printable(textOf(key) ?? '-').slice(0, MAX_CELL_CHARACTERS);
+  return [
+    idOf(position),
+    printable(topic),
+    ...[partition, offset, attempts].map(String),
+    time,
+    shortKey,
+    printable(reason),
+  ];
 }
 
 export const redrive: Action<{ readonly includeRequests?: boolean }> = async (
