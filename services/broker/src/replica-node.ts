@@ -307,6 +307,7 @@ export class ReplicaNode {
       router,
       logs: this.logs,
       groups: this.groups,
+      shares: this.shares?.coordinator,
       clock: environment.clock,
       timers: environment.timers,
       directories: logDirectories(config),

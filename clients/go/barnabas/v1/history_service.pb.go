@@ -36,6 +36,10 @@ const (
 	HistorySubject_HISTORY_SUBJECT_GROUP HistorySubject = 3
 	// The disk of each log directory: used_bytes and total_bytes.
 	HistorySubject_HISTORY_SUBJECT_DISK HistorySubject = 4
+	// Each share group that the broker coordinates: depth, oldest_age_ms and dead_letters, as in ShareGroupTotals; and
+	// running totals of the records that were accepted, released, and abandoned (dead-lettered or dropped). Older brokers
+	// have none of these metrics.
+	HistorySubject_HISTORY_SUBJECT_SHARE_GROUP HistorySubject = 5
 )
 
 // Enum value maps for HistorySubject.
@@ -46,6 +50,7 @@ var (
 		2: "HISTORY_SUBJECT_TOPIC",
 		3: "HISTORY_SUBJECT_GROUP",
 		4: "HISTORY_SUBJECT_DISK",
+		5: "HISTORY_SUBJECT_SHARE_GROUP",
 	}
 	HistorySubject_value = map[string]int32{
 		"HISTORY_SUBJECT_UNSPECIFIED": 0,
@@ -53,6 +58,7 @@ var (
 		"HISTORY_SUBJECT_TOPIC":       2,
 		"HISTORY_SUBJECT_GROUP":       3,
 		"HISTORY_SUBJECT_DISK":        4,
+		"HISTORY_SUBJECT_SHARE_GROUP": 5,
 	}
 )
 
@@ -372,13 +378,14 @@ const file_barnabas_v1_history_service_proto_rawDesc = "" +
 	"\rHistorySeries\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06metric\x18\x02 \x01(\tR\x06metric\x12\x16\n" +
-	"\x06values\x18\x03 \x03(\x01R\x06values*\x9d\x01\n" +
+	"\x06values\x18\x03 \x03(\x01R\x06values*\xbe\x01\n" +
 	"\x0eHistorySubject\x12\x1f\n" +
 	"\x1bHISTORY_SUBJECT_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16HISTORY_SUBJECT_BROKER\x10\x01\x12\x19\n" +
 	"\x15HISTORY_SUBJECT_TOPIC\x10\x02\x12\x19\n" +
 	"\x15HISTORY_SUBJECT_GROUP\x10\x03\x12\x18\n" +
-	"\x14HISTORY_SUBJECT_DISK\x10\x042n\n" +
+	"\x14HISTORY_SUBJECT_DISK\x10\x04\x12\x1f\n" +
+	"\x1bHISTORY_SUBJECT_SHARE_GROUP\x10\x052n\n" +
 	"\x0eHistoryService\x12\\\n" +
 	"\x0fDescribeHistory\x12#.barnabas.v1.DescribeHistoryRequest\x1a$.barnabas.v1.DescribeHistoryResponseB\xa3\x01\n" +
 	"\x0fcom.barnabas.v1B\x13HistoryServiceProtoP\x01Z.barnabas.example/client/barnabas/v1;barnabasv1\xa2\x02\x03BXX\xaa\x02\vBarnabas.V1\xca\x02\vBarnabas\\V1\xe2\x02\x17Barnabas\\V1\\GPBMetadata\xea\x02\fBarnabas::V1b\x06proto3"

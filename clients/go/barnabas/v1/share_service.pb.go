@@ -1341,7 +1341,11 @@ func (x *ShareAcknowledgementResults) GetResults() []*ShareAcknowledged {
 
 // Requests a list of all share groups.
 type ListShareGroupsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also report each group's totals, which takes a few requests for each broker rather than for each group. Default: false.
+	WithTotals *bool `protobuf:"varint,1,opt,name=with_totals,json=withTotals,proto3,oneof" json:"with_totals,omitempty"`
+	// With `with_totals`: report them only for this group. Default: for all groups.
+	TotalsGroupId *string `protobuf:"bytes,2,opt,name=totals_group_id,json=totalsGroupId,proto3,oneof" json:"totals_group_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1374,6 +1378,20 @@ func (x *ListShareGroupsRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ListShareGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListShareGroupsRequest) Descriptor() ([]byte, []int) {
 	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ListShareGroupsRequest) GetWithTotals() bool {
+	if x != nil && x.WithTotals != nil {
+		return *x.WithTotals
+	}
+	return false
+}
+
+func (x *ListShareGroupsRequest) GetTotalsGroupId() string {
+	if x != nil && x.TotalsGroupId != nil {
+		return *x.TotalsGroupId
+	}
+	return ""
 }
 
 // The share groups of all coordinators that responded.
@@ -1437,7 +1455,9 @@ type ListedShareGroup struct {
 	// The group's id.
 	GroupId string `protobuf:"bytes,1,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
 	// The current number of consumers.
-	Consumers     int32 `protobuf:"varint,2,opt,name=consumers,proto3" json:"consumers,omitempty"`
+	Consumers int32 `protobuf:"varint,2,opt,name=consumers,proto3" json:"consumers,omitempty"`
+	// Present if it was requested, unless the coordinator is an older broker.
+	Totals        *ShareGroupTotals `protobuf:"bytes,3,opt,name=totals,proto3,oneof" json:"totals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1486,6 +1506,106 @@ func (x *ListedShareGroup) GetConsumers() int32 {
 	return 0
 }
 
+func (x *ListedShareGroup) GetTotals() *ShareGroupTotals {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+// The state of a share group, summed over its partitions.
+type ShareGroupTotals struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of unfinished records; -1 if unknown.
+	Depth int64 `protobuf:"varint,1,opt,name=depth,proto3" json:"depth,omitempty"`
+	// Number of unfinished records that consumers currently hold.
+	InFlight int32 `protobuf:"varint,2,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
+	// Age of the oldest record that is in flight or available for delivery, in milliseconds; 0 if the group has no such
+	// record, and -1 if unknown.
+	OldestAgeMs int64 `protobuf:"varint,3,opt,name=oldest_age_ms,json=oldestAgeMs,proto3" json:"oldest_age_ms,omitempty"`
+	// The group's dead letter topic; empty if it has none.
+	DeadLetterTopic string `protobuf:"bytes,4,opt,name=dead_letter_topic,json=deadLetterTopic,proto3" json:"dead_letter_topic,omitempty"`
+	// Number of offsets in that topic that the group has not redriven or discarded; -1 if unknown. If others write to the
+	// topic too, this is an upper bound for the group's dead letters.
+	DeadLetters int64 `protobuf:"varint,5,opt,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
+	// An operator has paused the group.
+	Paused        bool `protobuf:"varint,6,opt,name=paused,proto3" json:"paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShareGroupTotals) Reset() {
+	*x = ShareGroupTotals{}
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareGroupTotals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareGroupTotals) ProtoMessage() {}
+
+func (x *ShareGroupTotals) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareGroupTotals.ProtoReflect.Descriptor instead.
+func (*ShareGroupTotals) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ShareGroupTotals) GetDepth() int64 {
+	if x != nil {
+		return x.Depth
+	}
+	return 0
+}
+
+func (x *ShareGroupTotals) GetInFlight() int32 {
+	if x != nil {
+		return x.InFlight
+	}
+	return 0
+}
+
+func (x *ShareGroupTotals) GetOldestAgeMs() int64 {
+	if x != nil {
+		return x.OldestAgeMs
+	}
+	return 0
+}
+
+func (x *ShareGroupTotals) GetDeadLetterTopic() string {
+	if x != nil {
+		return x.DeadLetterTopic
+	}
+	return ""
+}
+
+func (x *ShareGroupTotals) GetDeadLetters() int64 {
+	if x != nil {
+		return x.DeadLetters
+	}
+	return 0
+}
+
+func (x *ShareGroupTotals) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
 // Requests the details of share groups.
 type DescribeShareGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1497,7 +1617,7 @@ type DescribeShareGroupsRequest struct {
 
 func (x *DescribeShareGroupsRequest) Reset() {
 	*x = DescribeShareGroupsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1629,7 @@ func (x *DescribeShareGroupsRequest) String() string {
 func (*DescribeShareGroupsRequest) ProtoMessage() {}
 
 func (x *DescribeShareGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1642,7 @@ func (x *DescribeShareGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeShareGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeShareGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{16}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeShareGroupsRequest) GetGroupIds() []string {
@@ -1543,7 +1663,7 @@ type DescribeShareGroupsResponse struct {
 
 func (x *DescribeShareGroupsResponse) Reset() {
 	*x = DescribeShareGroupsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1675,7 @@ func (x *DescribeShareGroupsResponse) String() string {
 func (*DescribeShareGroupsResponse) ProtoMessage() {}
 
 func (x *DescribeShareGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1688,7 @@ func (x *DescribeShareGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeShareGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeShareGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{17}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DescribeShareGroupsResponse) GetGroups() []*DescribedShareGroup {
@@ -1601,7 +1721,7 @@ type DescribedShareGroup struct {
 
 func (x *DescribedShareGroup) Reset() {
 	*x = DescribedShareGroup{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1613,7 +1733,7 @@ func (x *DescribedShareGroup) String() string {
 func (*DescribedShareGroup) ProtoMessage() {}
 
 func (x *DescribedShareGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1626,7 +1746,7 @@ func (x *DescribedShareGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribedShareGroup.ProtoReflect.Descriptor instead.
 func (*DescribedShareGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{18}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DescribedShareGroup) GetGroupId() string {
@@ -1695,7 +1815,7 @@ type ShareGroupMember struct {
 
 func (x *ShareGroupMember) Reset() {
 	*x = ShareGroupMember{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1707,7 +1827,7 @@ func (x *ShareGroupMember) String() string {
 func (*ShareGroupMember) ProtoMessage() {}
 
 func (x *ShareGroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[19]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +1840,7 @@ func (x *ShareGroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupMember.ProtoReflect.Descriptor instead.
 func (*ShareGroupMember) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{19}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ShareGroupMember) GetMemberId() string {
@@ -1777,7 +1897,7 @@ type ShareGroupPartition struct {
 
 func (x *ShareGroupPartition) Reset() {
 	*x = ShareGroupPartition{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1909,7 @@ func (x *ShareGroupPartition) String() string {
 func (*ShareGroupPartition) ProtoMessage() {}
 
 func (x *ShareGroupPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[20]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1922,7 @@ func (x *ShareGroupPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupPartition.ProtoReflect.Descriptor instead.
 func (*ShareGroupPartition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{20}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ShareGroupPartition) GetTopic() string {
@@ -1874,7 +1994,7 @@ type AlterShareGroupOffsetsRequest struct {
 
 func (x *AlterShareGroupOffsetsRequest) Reset() {
 	*x = AlterShareGroupOffsetsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1886,7 +2006,7 @@ func (x *AlterShareGroupOffsetsRequest) String() string {
 func (*AlterShareGroupOffsetsRequest) ProtoMessage() {}
 
 func (x *AlterShareGroupOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[21]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1899,7 +2019,7 @@ func (x *AlterShareGroupOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{21}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AlterShareGroupOffsetsRequest) GetGroupId() string {
@@ -1931,7 +2051,7 @@ type ShareGroupOffset struct {
 
 func (x *ShareGroupOffset) Reset() {
 	*x = ShareGroupOffset{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1943,7 +2063,7 @@ func (x *ShareGroupOffset) String() string {
 func (*ShareGroupOffset) ProtoMessage() {}
 
 func (x *ShareGroupOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[22]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1956,7 +2076,7 @@ func (x *ShareGroupOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupOffset.ProtoReflect.Descriptor instead.
 func (*ShareGroupOffset) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{22}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ShareGroupOffset) GetTopic() string {
@@ -1991,7 +2111,7 @@ type AlterShareGroupOffsetsResponse struct {
 
 func (x *AlterShareGroupOffsetsResponse) Reset() {
 	*x = AlterShareGroupOffsetsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2003,7 +2123,7 @@ func (x *AlterShareGroupOffsetsResponse) String() string {
 func (*AlterShareGroupOffsetsResponse) ProtoMessage() {}
 
 func (x *AlterShareGroupOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[23]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2016,7 +2136,7 @@ func (x *AlterShareGroupOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{23}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AlterShareGroupOffsetsResponse) GetError() *Error {
@@ -2041,7 +2161,7 @@ type AlterShareGroupConfigRequest struct {
 
 func (x *AlterShareGroupConfigRequest) Reset() {
 	*x = AlterShareGroupConfigRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2173,7 @@ func (x *AlterShareGroupConfigRequest) String() string {
 func (*AlterShareGroupConfigRequest) ProtoMessage() {}
 
 func (x *AlterShareGroupConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[24]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2186,7 @@ func (x *AlterShareGroupConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupConfigRequest.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupConfigRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{24}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AlterShareGroupConfigRequest) GetGroupId() string {
@@ -2094,7 +2214,7 @@ type AlterShareGroupConfigResponse struct {
 
 func (x *AlterShareGroupConfigResponse) Reset() {
 	*x = AlterShareGroupConfigResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2106,7 +2226,7 @@ func (x *AlterShareGroupConfigResponse) String() string {
 func (*AlterShareGroupConfigResponse) ProtoMessage() {}
 
 func (x *AlterShareGroupConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[25]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,7 +2239,7 @@ func (x *AlterShareGroupConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterShareGroupConfigResponse.ProtoReflect.Descriptor instead.
 func (*AlterShareGroupConfigResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{25}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AlterShareGroupConfigResponse) GetError() *Error {
@@ -2140,7 +2260,7 @@ type DeleteShareGroupsRequest struct {
 
 func (x *DeleteShareGroupsRequest) Reset() {
 	*x = DeleteShareGroupsRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2272,7 @@ func (x *DeleteShareGroupsRequest) String() string {
 func (*DeleteShareGroupsRequest) ProtoMessage() {}
 
 func (x *DeleteShareGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[26]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2285,7 @@ func (x *DeleteShareGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteShareGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteShareGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{26}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteShareGroupsRequest) GetGroupIds() []string {
@@ -2186,7 +2306,7 @@ type DeleteShareGroupsResponse struct {
 
 func (x *DeleteShareGroupsResponse) Reset() {
 	*x = DeleteShareGroupsResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2318,7 @@ func (x *DeleteShareGroupsResponse) String() string {
 func (*DeleteShareGroupsResponse) ProtoMessage() {}
 
 func (x *DeleteShareGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[27]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2331,7 @@ func (x *DeleteShareGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteShareGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteShareGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{27}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteShareGroupsResponse) GetGroups() []*DeletedShareGroup {
@@ -2234,7 +2354,7 @@ type DeletedShareGroup struct {
 
 func (x *DeletedShareGroup) Reset() {
 	*x = DeletedShareGroup{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2246,7 +2366,7 @@ func (x *DeletedShareGroup) String() string {
 func (*DeletedShareGroup) ProtoMessage() {}
 
 func (x *DeletedShareGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[28]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2259,7 +2379,7 @@ func (x *DeletedShareGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedShareGroup.ProtoReflect.Descriptor instead.
 func (*DeletedShareGroup) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{28}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeletedShareGroup) GetGroupId() string {
@@ -2287,7 +2407,7 @@ type ReadShareGroupStateRequest struct {
 
 func (x *ReadShareGroupStateRequest) Reset() {
 	*x = ReadShareGroupStateRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2299,7 +2419,7 @@ func (x *ReadShareGroupStateRequest) String() string {
 func (*ReadShareGroupStateRequest) ProtoMessage() {}
 
 func (x *ReadShareGroupStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[29]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2312,7 +2432,7 @@ func (x *ReadShareGroupStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadShareGroupStateRequest.ProtoReflect.Descriptor instead.
 func (*ReadShareGroupStateRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{29}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReadShareGroupStateRequest) GetGroupId() string {
@@ -2335,7 +2455,7 @@ type ReadShareGroupStateResponse struct {
 
 func (x *ReadShareGroupStateResponse) Reset() {
 	*x = ReadShareGroupStateResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2467,7 @@ func (x *ReadShareGroupStateResponse) String() string {
 func (*ReadShareGroupStateResponse) ProtoMessage() {}
 
 func (x *ReadShareGroupStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[30]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2480,7 @@ func (x *ReadShareGroupStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadShareGroupStateResponse.ProtoReflect.Descriptor instead.
 func (*ReadShareGroupStateResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{30}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReadShareGroupStateResponse) GetState() *ShareGroupState {
@@ -2398,7 +2518,7 @@ type ShareGroupState struct {
 
 func (x *ShareGroupState) Reset() {
 	*x = ShareGroupState{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2530,7 @@ func (x *ShareGroupState) String() string {
 func (*ShareGroupState) ProtoMessage() {}
 
 func (x *ShareGroupState) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[31]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2543,7 @@ func (x *ShareGroupState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupState.ProtoReflect.Descriptor instead.
 func (*ShareGroupState) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{31}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ShareGroupState) GetGroupId() string {
@@ -2486,7 +2606,7 @@ type ShareGroupPartitionState struct {
 
 func (x *ShareGroupPartitionState) Reset() {
 	*x = ShareGroupPartitionState{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2618,7 @@ func (x *ShareGroupPartitionState) String() string {
 func (*ShareGroupPartitionState) ProtoMessage() {}
 
 func (x *ShareGroupPartitionState) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[32]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2631,7 @@ func (x *ShareGroupPartitionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupPartitionState.ProtoReflect.Descriptor instead.
 func (*ShareGroupPartitionState) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{32}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ShareGroupPartitionState) GetTopic() string {
@@ -2574,7 +2694,7 @@ type RedrivenRecords struct {
 
 func (x *RedrivenRecords) Reset() {
 	*x = RedrivenRecords{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2706,7 @@ func (x *RedrivenRecords) String() string {
 func (*RedrivenRecords) ProtoMessage() {}
 
 func (x *RedrivenRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[33]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2719,7 @@ func (x *RedrivenRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedrivenRecords.ProtoReflect.Descriptor instead.
 func (*RedrivenRecords) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{33}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RedrivenRecords) GetRecords() []*RedrivenRecord {
@@ -2628,7 +2748,7 @@ type RedrivenRecord struct {
 
 func (x *RedrivenRecord) Reset() {
 	*x = RedrivenRecord{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2640,7 +2760,7 @@ func (x *RedrivenRecord) String() string {
 func (*RedrivenRecord) ProtoMessage() {}
 
 func (x *RedrivenRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[34]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2653,7 +2773,7 @@ func (x *RedrivenRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedrivenRecord.ProtoReflect.Descriptor instead.
 func (*RedrivenRecord) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{34}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RedrivenRecord) GetOffset() int64 {
@@ -2706,7 +2826,7 @@ type ShareGroupPage struct {
 
 func (x *ShareGroupPage) Reset() {
 	*x = ShareGroupPage{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[35]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2718,7 +2838,7 @@ func (x *ShareGroupPage) String() string {
 func (*ShareGroupPage) ProtoMessage() {}
 
 func (x *ShareGroupPage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[35]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2731,7 +2851,7 @@ func (x *ShareGroupPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupPage.ProtoReflect.Descriptor instead.
 func (*ShareGroupPage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{35}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ShareGroupPage) GetPage() int64 {
@@ -2776,7 +2896,7 @@ type ShareGroupTry struct {
 
 func (x *ShareGroupTry) Reset() {
 	*x = ShareGroupTry{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[36]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2788,7 +2908,7 @@ func (x *ShareGroupTry) String() string {
 func (*ShareGroupTry) ProtoMessage() {}
 
 func (x *ShareGroupTry) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[36]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2801,7 +2921,7 @@ func (x *ShareGroupTry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareGroupTry.ProtoReflect.Descriptor instead.
 func (*ShareGroupTry) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{36}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ShareGroupTry) GetIndex() int32 {
@@ -2857,7 +2977,7 @@ type WriteShareGroupStateRequest struct {
 
 func (x *WriteShareGroupStateRequest) Reset() {
 	*x = WriteShareGroupStateRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[37]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +2989,7 @@ func (x *WriteShareGroupStateRequest) String() string {
 func (*WriteShareGroupStateRequest) ProtoMessage() {}
 
 func (x *WriteShareGroupStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[37]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2882,7 +3002,7 @@ func (x *WriteShareGroupStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteShareGroupStateRequest.ProtoReflect.Descriptor instead.
 func (*WriteShareGroupStateRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{37}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *WriteShareGroupStateRequest) GetState() *ShareGroupState {
@@ -2904,7 +3024,7 @@ type WriteShareGroupStateResponse struct {
 
 func (x *WriteShareGroupStateResponse) Reset() {
 	*x = WriteShareGroupStateResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[38]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2916,7 +3036,7 @@ func (x *WriteShareGroupStateResponse) String() string {
 func (*WriteShareGroupStateResponse) ProtoMessage() {}
 
 func (x *WriteShareGroupStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[38]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2929,7 +3049,7 @@ func (x *WriteShareGroupStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteShareGroupStateResponse.ProtoReflect.Descriptor instead.
 func (*WriteShareGroupStateResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{38}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WriteShareGroupStateResponse) GetError() *Error {
@@ -2952,7 +3072,7 @@ type PauseShareGroupRequest struct {
 
 func (x *PauseShareGroupRequest) Reset() {
 	*x = PauseShareGroupRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[39]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2964,7 +3084,7 @@ func (x *PauseShareGroupRequest) String() string {
 func (*PauseShareGroupRequest) ProtoMessage() {}
 
 func (x *PauseShareGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[39]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2977,7 +3097,7 @@ func (x *PauseShareGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseShareGroupRequest.ProtoReflect.Descriptor instead.
 func (*PauseShareGroupRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{39}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PauseShareGroupRequest) GetGroupId() string {
@@ -3005,7 +3125,7 @@ type PauseShareGroupResponse struct {
 
 func (x *PauseShareGroupResponse) Reset() {
 	*x = PauseShareGroupResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[40]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3137,7 @@ func (x *PauseShareGroupResponse) String() string {
 func (*PauseShareGroupResponse) ProtoMessage() {}
 
 func (x *PauseShareGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[40]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3150,7 @@ func (x *PauseShareGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseShareGroupResponse.ProtoReflect.Descriptor instead.
 func (*PauseShareGroupResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{40}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PauseShareGroupResponse) GetError() *Error {
@@ -3053,7 +3173,7 @@ type DeadLetterPosition struct {
 
 func (x *DeadLetterPosition) Reset() {
 	*x = DeadLetterPosition{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[41]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3065,7 +3185,7 @@ func (x *DeadLetterPosition) String() string {
 func (*DeadLetterPosition) ProtoMessage() {}
 
 func (x *DeadLetterPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[41]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3078,7 +3198,7 @@ func (x *DeadLetterPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadLetterPosition.ProtoReflect.Descriptor instead.
 func (*DeadLetterPosition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{41}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DeadLetterPosition) GetPartition() int32 {
@@ -3113,7 +3233,7 @@ type ListDeadLettersRequest struct {
 
 func (x *ListDeadLettersRequest) Reset() {
 	*x = ListDeadLettersRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[42]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3125,7 +3245,7 @@ func (x *ListDeadLettersRequest) String() string {
 func (*ListDeadLettersRequest) ProtoMessage() {}
 
 func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[42]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3138,7 +3258,7 @@ func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{42}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListDeadLettersRequest) GetGroupId() string {
@@ -3187,7 +3307,7 @@ type ListDeadLettersResponse struct {
 
 func (x *ListDeadLettersResponse) Reset() {
 	*x = ListDeadLettersResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[43]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3199,7 +3319,7 @@ func (x *ListDeadLettersResponse) String() string {
 func (*ListDeadLettersResponse) ProtoMessage() {}
 
 func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[43]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3212,7 +3332,7 @@ func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{43}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListDeadLettersResponse) GetDeadLetters() []*DeadLetter {
@@ -3280,7 +3400,7 @@ type DeadLetter struct {
 
 func (x *DeadLetter) Reset() {
 	*x = DeadLetter{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[44]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3292,7 +3412,7 @@ func (x *DeadLetter) String() string {
 func (*DeadLetter) ProtoMessage() {}
 
 func (x *DeadLetter) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[44]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3305,7 +3425,7 @@ func (x *DeadLetter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadLetter.ProtoReflect.Descriptor instead.
 func (*DeadLetter) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{44}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DeadLetter) GetPosition() *DeadLetterPosition {
@@ -3421,7 +3541,7 @@ type DeadLetterSelection struct {
 
 func (x *DeadLetterSelection) Reset() {
 	*x = DeadLetterSelection{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[45]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3433,7 +3553,7 @@ func (x *DeadLetterSelection) String() string {
 func (*DeadLetterSelection) ProtoMessage() {}
 
 func (x *DeadLetterSelection) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[45]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3446,7 +3566,7 @@ func (x *DeadLetterSelection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadLetterSelection.ProtoReflect.Descriptor instead.
 func (*DeadLetterSelection) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{45}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DeadLetterSelection) GetPositions() []*DeadLetterPosition {
@@ -3485,7 +3605,7 @@ type RedriveDeadLettersRequest struct {
 
 func (x *RedriveDeadLettersRequest) Reset() {
 	*x = RedriveDeadLettersRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[46]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3497,7 +3617,7 @@ func (x *RedriveDeadLettersRequest) String() string {
 func (*RedriveDeadLettersRequest) ProtoMessage() {}
 
 func (x *RedriveDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[46]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3510,7 +3630,7 @@ func (x *RedriveDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedriveDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*RedriveDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{46}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RedriveDeadLettersRequest) GetGroupId() string {
@@ -3552,7 +3672,7 @@ type RedriveDeadLettersResponse struct {
 
 func (x *RedriveDeadLettersResponse) Reset() {
 	*x = RedriveDeadLettersResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[47]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3564,7 +3684,7 @@ func (x *RedriveDeadLettersResponse) String() string {
 func (*RedriveDeadLettersResponse) ProtoMessage() {}
 
 func (x *RedriveDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[47]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3577,7 +3697,7 @@ func (x *RedriveDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedriveDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*RedriveDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{47}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RedriveDeadLettersResponse) GetRedriven() int32 {
@@ -3621,7 +3741,7 @@ type DiscardDeadLettersRequest struct {
 
 func (x *DiscardDeadLettersRequest) Reset() {
 	*x = DiscardDeadLettersRequest{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[48]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3633,7 +3753,7 @@ func (x *DiscardDeadLettersRequest) String() string {
 func (*DiscardDeadLettersRequest) ProtoMessage() {}
 
 func (x *DiscardDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[48]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3646,7 +3766,7 @@ func (x *DiscardDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscardDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*DiscardDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{48}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DiscardDeadLettersRequest) GetGroupId() string {
@@ -3680,7 +3800,7 @@ type DiscardDeadLettersResponse struct {
 
 func (x *DiscardDeadLettersResponse) Reset() {
 	*x = DiscardDeadLettersResponse{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[49]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3692,7 +3812,7 @@ func (x *DiscardDeadLettersResponse) String() string {
 func (*DiscardDeadLettersResponse) ProtoMessage() {}
 
 func (x *DiscardDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[49]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3705,7 +3825,7 @@ func (x *DiscardDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscardDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*DiscardDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{49}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DiscardDeadLettersResponse) GetDiscarded() int32 {
@@ -3749,7 +3869,7 @@ type SkippedDeadLetter struct {
 
 func (x *SkippedDeadLetter) Reset() {
 	*x = SkippedDeadLetter{}
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[50]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3761,7 +3881,7 @@ func (x *SkippedDeadLetter) String() string {
 func (*SkippedDeadLetter) ProtoMessage() {}
 
 func (x *SkippedDeadLetter) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_share_service_proto_msgTypes[50]
+	mi := &file_barnabas_v1_share_service_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3774,7 +3894,7 @@ func (x *SkippedDeadLetter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkippedDeadLetter.ProtoReflect.Descriptor instead.
 func (*SkippedDeadLetter) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{50}
+	return file_barnabas_v1_share_service_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SkippedDeadLetter) GetPosition() *DeadLetterPosition {
@@ -3894,14 +4014,28 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\x04more\x18\x04 \x01(\v2(.barnabas.v1.ShareAcknowledgementResultsH\x00R\x04more\x88\x01\x01B\a\n" +
 	"\x05_more\"W\n" +
 	"\x1bShareAcknowledgementResults\x128\n" +
-	"\aresults\x18\x01 \x03(\v2\x1e.barnabas.v1.ShareAcknowledgedR\aresults\"\x18\n" +
-	"\x16ListShareGroupsRequest\"|\n" +
+	"\aresults\x18\x01 \x03(\v2\x1e.barnabas.v1.ShareAcknowledgedR\aresults\"\x8f\x01\n" +
+	"\x16ListShareGroupsRequest\x12$\n" +
+	"\vwith_totals\x18\x01 \x01(\bH\x00R\n" +
+	"withTotals\x88\x01\x01\x12+\n" +
+	"\x0ftotals_group_id\x18\x02 \x01(\tH\x01R\rtotalsGroupId\x88\x01\x01B\x0e\n" +
+	"\f_with_totalsB\x12\n" +
+	"\x10_totals_group_id\"|\n" +
 	"\x17ListShareGroupsResponse\x125\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1d.barnabas.v1.ListedShareGroupR\x06groups\x12*\n" +
-	"\x06errors\x18\x02 \x03(\v2\x12.barnabas.v1.ErrorR\x06errors\"K\n" +
+	"\x06errors\x18\x02 \x03(\v2\x12.barnabas.v1.ErrorR\x06errors\"\x92\x01\n" +
 	"\x10ListedShareGroup\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x1c\n" +
-	"\tconsumers\x18\x02 \x01(\x05R\tconsumers\"9\n" +
+	"\tconsumers\x18\x02 \x01(\x05R\tconsumers\x12:\n" +
+	"\x06totals\x18\x03 \x01(\v2\x1d.barnabas.v1.ShareGroupTotalsH\x00R\x06totals\x88\x01\x01B\t\n" +
+	"\a_totals\"\xd0\x01\n" +
+	"\x10ShareGroupTotals\x12\x14\n" +
+	"\x05depth\x18\x01 \x01(\x03R\x05depth\x12\x1b\n" +
+	"\tin_flight\x18\x02 \x01(\x05R\binFlight\x12\"\n" +
+	"\roldest_age_ms\x18\x03 \x01(\x03R\voldestAgeMs\x12*\n" +
+	"\x11dead_letter_topic\x18\x04 \x01(\tR\x0fdeadLetterTopic\x12!\n" +
+	"\fdead_letters\x18\x05 \x01(\x03R\vdeadLetters\x12\x16\n" +
+	"\x06paused\x18\x06 \x01(\bR\x06paused\"9\n" +
 	"\x1aDescribeShareGroupsRequest\x12\x1b\n" +
 	"\tgroup_ids\x18\x01 \x03(\tR\bgroupIds\"W\n" +
 	"\x1bDescribeShareGroupsResponse\x128\n" +
@@ -4125,7 +4259,7 @@ func file_barnabas_v1_share_service_proto_rawDescGZIP() []byte {
 }
 
 var file_barnabas_v1_share_service_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_barnabas_v1_share_service_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_barnabas_v1_share_service_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_barnabas_v1_share_service_proto_goTypes = []any{
 	(ShareOrder)(0),                        // 0: barnabas.v1.ShareOrder
 	(ShareOffsetReset)(0),                  // 1: barnabas.v1.ShareOffsetReset
@@ -4147,47 +4281,48 @@ var file_barnabas_v1_share_service_proto_goTypes = []any{
 	(*ListShareGroupsRequest)(nil),         // 17: barnabas.v1.ListShareGroupsRequest
 	(*ListShareGroupsResponse)(nil),        // 18: barnabas.v1.ListShareGroupsResponse
 	(*ListedShareGroup)(nil),               // 19: barnabas.v1.ListedShareGroup
-	(*DescribeShareGroupsRequest)(nil),     // 20: barnabas.v1.DescribeShareGroupsRequest
-	(*DescribeShareGroupsResponse)(nil),    // 21: barnabas.v1.DescribeShareGroupsResponse
-	(*DescribedShareGroup)(nil),            // 22: barnabas.v1.DescribedShareGroup
-	(*ShareGroupMember)(nil),               // 23: barnabas.v1.ShareGroupMember
-	(*ShareGroupPartition)(nil),            // 24: barnabas.v1.ShareGroupPartition
-	(*AlterShareGroupOffsetsRequest)(nil),  // 25: barnabas.v1.AlterShareGroupOffsetsRequest
-	(*ShareGroupOffset)(nil),               // 26: barnabas.v1.ShareGroupOffset
-	(*AlterShareGroupOffsetsResponse)(nil), // 27: barnabas.v1.AlterShareGroupOffsetsResponse
-	(*AlterShareGroupConfigRequest)(nil),   // 28: barnabas.v1.AlterShareGroupConfigRequest
-	(*AlterShareGroupConfigResponse)(nil),  // 29: barnabas.v1.AlterShareGroupConfigResponse
-	(*DeleteShareGroupsRequest)(nil),       // 30: barnabas.v1.DeleteShareGroupsRequest
-	(*DeleteShareGroupsResponse)(nil),      // 31: barnabas.v1.DeleteShareGroupsResponse
-	(*DeletedShareGroup)(nil),              // 32: barnabas.v1.DeletedShareGroup
-	(*ReadShareGroupStateRequest)(nil),     // 33: barnabas.v1.ReadShareGroupStateRequest
-	(*ReadShareGroupStateResponse)(nil),    // 34: barnabas.v1.ReadShareGroupStateResponse
-	(*ShareGroupState)(nil),                // 35: barnabas.v1.ShareGroupState
-	(*ShareGroupPartitionState)(nil),       // 36: barnabas.v1.ShareGroupPartitionState
-	(*RedrivenRecords)(nil),                // 37: barnabas.v1.RedrivenRecords
-	(*RedrivenRecord)(nil),                 // 38: barnabas.v1.RedrivenRecord
-	(*ShareGroupPage)(nil),                 // 39: barnabas.v1.ShareGroupPage
-	(*ShareGroupTry)(nil),                  // 40: barnabas.v1.ShareGroupTry
-	(*WriteShareGroupStateRequest)(nil),    // 41: barnabas.v1.WriteShareGroupStateRequest
-	(*WriteShareGroupStateResponse)(nil),   // 42: barnabas.v1.WriteShareGroupStateResponse
-	(*PauseShareGroupRequest)(nil),         // 43: barnabas.v1.PauseShareGroupRequest
-	(*PauseShareGroupResponse)(nil),        // 44: barnabas.v1.PauseShareGroupResponse
-	(*DeadLetterPosition)(nil),             // 45: barnabas.v1.DeadLetterPosition
-	(*ListDeadLettersRequest)(nil),         // 46: barnabas.v1.ListDeadLettersRequest
-	(*ListDeadLettersResponse)(nil),        // 47: barnabas.v1.ListDeadLettersResponse
-	(*DeadLetter)(nil),                     // 48: barnabas.v1.DeadLetter
-	(*DeadLetterSelection)(nil),            // 49: barnabas.v1.DeadLetterSelection
-	(*RedriveDeadLettersRequest)(nil),      // 50: barnabas.v1.RedriveDeadLettersRequest
-	(*RedriveDeadLettersResponse)(nil),     // 51: barnabas.v1.RedriveDeadLettersResponse
-	(*DiscardDeadLettersRequest)(nil),      // 52: barnabas.v1.DiscardDeadLettersRequest
-	(*DiscardDeadLettersResponse)(nil),     // 53: barnabas.v1.DiscardDeadLettersResponse
-	(*SkippedDeadLetter)(nil),              // 54: barnabas.v1.SkippedDeadLetter
-	(*TopicPartitions)(nil),                // 55: barnabas.v1.TopicPartitions
-	(IsolationLevel)(0),                    // 56: barnabas.v1.IsolationLevel
-	(*RecordFilter)(nil),                   // 57: barnabas.v1.RecordFilter
-	(*ConsumedRecord)(nil),                 // 58: barnabas.v1.ConsumedRecord
-	(*Error)(nil),                          // 59: barnabas.v1.Error
-	(*Header)(nil),                         // 60: barnabas.v1.Header
+	(*ShareGroupTotals)(nil),               // 20: barnabas.v1.ShareGroupTotals
+	(*DescribeShareGroupsRequest)(nil),     // 21: barnabas.v1.DescribeShareGroupsRequest
+	(*DescribeShareGroupsResponse)(nil),    // 22: barnabas.v1.DescribeShareGroupsResponse
+	(*DescribedShareGroup)(nil),            // 23: barnabas.v1.DescribedShareGroup
+	(*ShareGroupMember)(nil),               // 24: barnabas.v1.ShareGroupMember
+	(*ShareGroupPartition)(nil),            // 25: barnabas.v1.ShareGroupPartition
+	(*AlterShareGroupOffsetsRequest)(nil),  // 26: barnabas.v1.AlterShareGroupOffsetsRequest
+	(*ShareGroupOffset)(nil),               // 27: barnabas.v1.ShareGroupOffset
+	(*AlterShareGroupOffsetsResponse)(nil), // 28: barnabas.v1.AlterShareGroupOffsetsResponse
+	(*AlterShareGroupConfigRequest)(nil),   // 29: barnabas.v1.AlterShareGroupConfigRequest
+	(*AlterShareGroupConfigResponse)(nil),  // 30: barnabas.v1.AlterShareGroupConfigResponse
+	(*DeleteShareGroupsRequest)(nil),       // 31: barnabas.v1.DeleteShareGroupsRequest
+	(*DeleteShareGroupsResponse)(nil),      // 32: barnabas.v1.DeleteShareGroupsResponse
+	(*DeletedShareGroup)(nil),              // 33: barnabas.v1.DeletedShareGroup
+	(*ReadShareGroupStateRequest)(nil),     // 34: barnabas.v1.ReadShareGroupStateRequest
+	(*ReadShareGroupStateResponse)(nil),    // 35: barnabas.v1.ReadShareGroupStateResponse
+	(*ShareGroupState)(nil),                // 36: barnabas.v1.ShareGroupState
+	(*ShareGroupPartitionState)(nil),       // 37: barnabas.v1.ShareGroupPartitionState
+	(*RedrivenRecords)(nil),                // 38: barnabas.v1.RedrivenRecords
+	(*RedrivenRecord)(nil),                 // 39: barnabas.v1.RedrivenRecord
+	(*ShareGroupPage)(nil),                 // 40: barnabas.v1.ShareGroupPage
+	(*ShareGroupTry)(nil),                  // 41: barnabas.v1.ShareGroupTry
+	(*WriteShareGroupStateRequest)(nil),    // 42: barnabas.v1.WriteShareGroupStateRequest
+	(*WriteShareGroupStateResponse)(nil),   // 43: barnabas.v1.WriteShareGroupStateResponse
+	(*PauseShareGroupRequest)(nil),         // 44: barnabas.v1.PauseShareGroupRequest
+	(*PauseShareGroupResponse)(nil),        // 45: barnabas.v1.PauseShareGroupResponse
+	(*DeadLetterPosition)(nil),             // 46: barnabas.v1.DeadLetterPosition
+	(*ListDeadLettersRequest)(nil),         // 47: barnabas.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),        // 48: barnabas.v1.ListDeadLettersResponse
+	(*DeadLetter)(nil),                     // 49: barnabas.v1.DeadLetter
+	(*DeadLetterSelection)(nil),            // 50: barnabas.v1.DeadLetterSelection
+	(*RedriveDeadLettersRequest)(nil),      // 51: barnabas.v1.RedriveDeadLettersRequest
+	(*RedriveDeadLettersResponse)(nil),     // 52: barnabas.v1.RedriveDeadLettersResponse
+	(*DiscardDeadLettersRequest)(nil),      // 53: barnabas.v1.DiscardDeadLettersRequest
+	(*DiscardDeadLettersResponse)(nil),     // 54: barnabas.v1.DiscardDeadLettersResponse
+	(*SkippedDeadLetter)(nil),              // 55: barnabas.v1.SkippedDeadLetter
+	(*TopicPartitions)(nil),                // 56: barnabas.v1.TopicPartitions
+	(IsolationLevel)(0),                    // 57: barnabas.v1.IsolationLevel
+	(*RecordFilter)(nil),                   // 58: barnabas.v1.RecordFilter
+	(*ConsumedRecord)(nil),                 // 59: barnabas.v1.ConsumedRecord
+	(*Error)(nil),                          // 60: barnabas.v1.Error
+	(*Header)(nil),                         // 61: barnabas.v1.Header
 }
 var file_barnabas_v1_share_service_proto_depIdxs = []int32{
 	5,  // 0: barnabas.v1.ShareConsumeRequest.start:type_name -> barnabas.v1.ShareStart
@@ -4195,11 +4330,11 @@ var file_barnabas_v1_share_service_proto_depIdxs = []int32{
 	6,  // 2: barnabas.v1.ShareConsumeRequest.demand:type_name -> barnabas.v1.ShareDemand
 	7,  // 3: barnabas.v1.ShareConsumeRequest.drain:type_name -> barnabas.v1.ShareDrain
 	8,  // 4: barnabas.v1.ShareStart.settings:type_name -> barnabas.v1.ShareGroupSettings
-	55, // 5: barnabas.v1.ShareDemand.partitions:type_name -> barnabas.v1.TopicPartitions
+	56, // 5: barnabas.v1.ShareDemand.partitions:type_name -> barnabas.v1.TopicPartitions
 	0,  // 6: barnabas.v1.ShareGroupSettings.order:type_name -> barnabas.v1.ShareOrder
 	1,  // 7: barnabas.v1.ShareGroupSettings.auto_offset_reset:type_name -> barnabas.v1.ShareOffsetReset
-	56, // 8: barnabas.v1.ShareGroupSettings.isolation_level:type_name -> barnabas.v1.IsolationLevel
-	57, // 9: barnabas.v1.ShareGroupSettings.filter:type_name -> barnabas.v1.RecordFilter
+	57, // 8: barnabas.v1.ShareGroupSettings.isolation_level:type_name -> barnabas.v1.IsolationLevel
+	58, // 9: barnabas.v1.ShareGroupSettings.filter:type_name -> barnabas.v1.RecordFilter
 	2,  // 10: barnabas.v1.ShareAcknowledge.type:type_name -> barnabas.v1.AcknowledgeType
 	10, // 11: barnabas.v1.ShareAcknowledge.more:type_name -> barnabas.v1.ShareAcknowledgements
 	9,  // 12: barnabas.v1.ShareAcknowledgements.acknowledgements:type_name -> barnabas.v1.ShareAcknowledge
@@ -4207,80 +4342,81 @@ var file_barnabas_v1_share_service_proto_depIdxs = []int32{
 	13, // 14: barnabas.v1.ShareConsumeResponse.records:type_name -> barnabas.v1.SharedRecords
 	15, // 15: barnabas.v1.ShareConsumeResponse.acknowledged:type_name -> barnabas.v1.ShareAcknowledged
 	14, // 16: barnabas.v1.SharedRecords.records:type_name -> barnabas.v1.SharedRecord
-	58, // 17: barnabas.v1.SharedRecord.record:type_name -> barnabas.v1.ConsumedRecord
-	59, // 18: barnabas.v1.ShareAcknowledged.error:type_name -> barnabas.v1.Error
+	59, // 17: barnabas.v1.SharedRecord.record:type_name -> barnabas.v1.ConsumedRecord
+	60, // 18: barnabas.v1.ShareAcknowledged.error:type_name -> barnabas.v1.Error
 	16, // 19: barnabas.v1.ShareAcknowledged.more:type_name -> barnabas.v1.ShareAcknowledgementResults
 	15, // 20: barnabas.v1.ShareAcknowledgementResults.results:type_name -> barnabas.v1.ShareAcknowledged
 	19, // 21: barnabas.v1.ListShareGroupsResponse.groups:type_name -> barnabas.v1.ListedShareGroup
-	59, // 22: barnabas.v1.ListShareGroupsResponse.errors:type_name -> barnabas.v1.Error
-	22, // 23: barnabas.v1.DescribeShareGroupsResponse.groups:type_name -> barnabas.v1.DescribedShareGroup
-	8,  // 24: barnabas.v1.DescribedShareGroup.settings:type_name -> barnabas.v1.ShareGroupSettings
-	23, // 25: barnabas.v1.DescribedShareGroup.members:type_name -> barnabas.v1.ShareGroupMember
-	24, // 26: barnabas.v1.DescribedShareGroup.partitions:type_name -> barnabas.v1.ShareGroupPartition
-	59, // 27: barnabas.v1.DescribedShareGroup.error:type_name -> barnabas.v1.Error
-	8,  // 28: barnabas.v1.DescribedShareGroup.config:type_name -> barnabas.v1.ShareGroupSettings
-	26, // 29: barnabas.v1.AlterShareGroupOffsetsRequest.offsets:type_name -> barnabas.v1.ShareGroupOffset
-	59, // 30: barnabas.v1.AlterShareGroupOffsetsResponse.error:type_name -> barnabas.v1.Error
-	8,  // 31: barnabas.v1.AlterShareGroupConfigRequest.config:type_name -> barnabas.v1.ShareGroupSettings
-	59, // 32: barnabas.v1.AlterShareGroupConfigResponse.error:type_name -> barnabas.v1.Error
-	32, // 33: barnabas.v1.DeleteShareGroupsResponse.groups:type_name -> barnabas.v1.DeletedShareGroup
-	59, // 34: barnabas.v1.DeletedShareGroup.error:type_name -> barnabas.v1.Error
-	35, // 35: barnabas.v1.ReadShareGroupStateResponse.state:type_name -> barnabas.v1.ShareGroupState
-	59, // 36: barnabas.v1.ReadShareGroupStateResponse.error:type_name -> barnabas.v1.Error
-	8,  // 37: barnabas.v1.ShareGroupState.settings:type_name -> barnabas.v1.ShareGroupSettings
-	8,  // 38: barnabas.v1.ShareGroupState.config:type_name -> barnabas.v1.ShareGroupSettings
-	36, // 39: barnabas.v1.ShareGroupState.partitions:type_name -> barnabas.v1.ShareGroupPartitionState
-	39, // 40: barnabas.v1.ShareGroupPartitionState.pages:type_name -> barnabas.v1.ShareGroupPage
-	37, // 41: barnabas.v1.ShareGroupPartitionState.redriven:type_name -> barnabas.v1.RedrivenRecords
-	38, // 42: barnabas.v1.RedrivenRecords.records:type_name -> barnabas.v1.RedrivenRecord
-	45, // 43: barnabas.v1.RedrivenRecord.dead_letter:type_name -> barnabas.v1.DeadLetterPosition
-	40, // 44: barnabas.v1.RedrivenRecord.tried:type_name -> barnabas.v1.ShareGroupTry
-	40, // 45: barnabas.v1.ShareGroupPage.tries:type_name -> barnabas.v1.ShareGroupTry
-	35, // 46: barnabas.v1.WriteShareGroupStateRequest.state:type_name -> barnabas.v1.ShareGroupState
-	59, // 47: barnabas.v1.WriteShareGroupStateResponse.error:type_name -> barnabas.v1.Error
-	59, // 48: barnabas.v1.PauseShareGroupResponse.error:type_name -> barnabas.v1.Error
-	48, // 49: barnabas.v1.ListDeadLettersResponse.dead_letters:type_name -> barnabas.v1.DeadLetter
-	59, // 50: barnabas.v1.ListDeadLettersResponse.error:type_name -> barnabas.v1.Error
-	45, // 51: barnabas.v1.DeadLetter.position:type_name -> barnabas.v1.DeadLetterPosition
-	60, // 52: barnabas.v1.DeadLetter.headers:type_name -> barnabas.v1.Header
-	45, // 53: barnabas.v1.DeadLetterSelection.positions:type_name -> barnabas.v1.DeadLetterPosition
-	49, // 54: barnabas.v1.RedriveDeadLettersRequest.selection:type_name -> barnabas.v1.DeadLetterSelection
-	54, // 55: barnabas.v1.RedriveDeadLettersResponse.skipped:type_name -> barnabas.v1.SkippedDeadLetter
-	59, // 56: barnabas.v1.RedriveDeadLettersResponse.error:type_name -> barnabas.v1.Error
-	49, // 57: barnabas.v1.DiscardDeadLettersRequest.selection:type_name -> barnabas.v1.DeadLetterSelection
-	54, // 58: barnabas.v1.DiscardDeadLettersResponse.skipped:type_name -> barnabas.v1.SkippedDeadLetter
-	59, // 59: barnabas.v1.DiscardDeadLettersResponse.error:type_name -> barnabas.v1.Error
-	45, // 60: barnabas.v1.SkippedDeadLetter.position:type_name -> barnabas.v1.DeadLetterPosition
-	3,  // 61: barnabas.v1.SkippedDeadLetter.reason:type_name -> barnabas.v1.DeadLetterSkipReason
-	4,  // 62: barnabas.v1.ShareService.ShareConsume:input_type -> barnabas.v1.ShareConsumeRequest
-	17, // 63: barnabas.v1.ShareService.ListShareGroups:input_type -> barnabas.v1.ListShareGroupsRequest
-	20, // 64: barnabas.v1.ShareService.DescribeShareGroups:input_type -> barnabas.v1.DescribeShareGroupsRequest
-	25, // 65: barnabas.v1.ShareService.AlterShareGroupOffsets:input_type -> barnabas.v1.AlterShareGroupOffsetsRequest
-	28, // 66: barnabas.v1.ShareService.AlterShareGroupConfig:input_type -> barnabas.v1.AlterShareGroupConfigRequest
-	30, // 67: barnabas.v1.ShareService.DeleteShareGroups:input_type -> barnabas.v1.DeleteShareGroupsRequest
-	33, // 68: barnabas.v1.ShareService.ReadShareGroupState:input_type -> barnabas.v1.ReadShareGroupStateRequest
-	41, // 69: barnabas.v1.ShareService.WriteShareGroupState:input_type -> barnabas.v1.WriteShareGroupStateRequest
-	43, // 70: barnabas.v1.ShareService.PauseShareGroup:input_type -> barnabas.v1.PauseShareGroupRequest
-	46, // 71: barnabas.v1.ShareService.ListDeadLetters:input_type -> barnabas.v1.ListDeadLettersRequest
-	50, // 72: barnabas.v1.ShareService.RedriveDeadLetters:input_type -> barnabas.v1.RedriveDeadLettersRequest
-	52, // 73: barnabas.v1.ShareService.DiscardDeadLetters:input_type -> barnabas.v1.DiscardDeadLettersRequest
-	11, // 74: barnabas.v1.ShareService.ShareConsume:output_type -> barnabas.v1.ShareConsumeResponse
-	18, // 75: barnabas.v1.ShareService.ListShareGroups:output_type -> barnabas.v1.ListShareGroupsResponse
-	21, // 76: barnabas.v1.ShareService.DescribeShareGroups:output_type -> barnabas.v1.DescribeShareGroupsResponse
-	27, // 77: barnabas.v1.ShareService.AlterShareGroupOffsets:output_type -> barnabas.v1.AlterShareGroupOffsetsResponse
-	29, // 78: barnabas.v1.ShareService.AlterShareGroupConfig:output_type -> barnabas.v1.AlterShareGroupConfigResponse
-	31, // 79: barnabas.v1.ShareService.DeleteShareGroups:output_type -> barnabas.v1.DeleteShareGroupsResponse
-	34, // 80: barnabas.v1.ShareService.ReadShareGroupState:output_type -> barnabas.v1.ReadShareGroupStateResponse
-	42, // 81: barnabas.v1.ShareService.WriteShareGroupState:output_type -> barnabas.v1.WriteShareGroupStateResponse
-	44, // 82: barnabas.v1.ShareService.PauseShareGroup:output_type -> barnabas.v1.PauseShareGroupResponse
-	47, // 83: barnabas.v1.ShareService.ListDeadLetters:output_type -> barnabas.v1.ListDeadLettersResponse
-	51, // 84: barnabas.v1.ShareService.RedriveDeadLetters:output_type -> barnabas.v1.RedriveDeadLettersResponse
-	53, // 85: barnabas.v1.ShareService.DiscardDeadLetters:output_type -> barnabas.v1.DiscardDeadLettersResponse
-	74, // [74:86] is the sub-list for method output_type
-	62, // [62:74] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	60, // 22: barnabas.v1.ListShareGroupsResponse.errors:type_name -> barnabas.v1.Error
+	20, // 23: barnabas.v1.ListedShareGroup.totals:type_name -> barnabas.v1.ShareGroupTotals
+	23, // 24: barnabas.v1.DescribeShareGroupsResponse.groups:type_name -> barnabas.v1.DescribedShareGroup
+	8,  // 25: barnabas.v1.DescribedShareGroup.settings:type_name -> barnabas.v1.ShareGroupSettings
+	24, // 26: barnabas.v1.DescribedShareGroup.members:type_name -> barnabas.v1.ShareGroupMember
+	25, // 27: barnabas.v1.DescribedShareGroup.partitions:type_name -> barnabas.v1.ShareGroupPartition
+	60, // 28: barnabas.v1.DescribedShareGroup.error:type_name -> barnabas.v1.Error
+	8,  // 29: barnabas.v1.DescribedShareGroup.config:type_name -> barnabas.v1.ShareGroupSettings
+	27, // 30: barnabas.v1.AlterShareGroupOffsetsRequest.offsets:type_name -> barnabas.v1.ShareGroupOffset
+	60, // 31: barnabas.v1.AlterShareGroupOffsetsResponse.error:type_name -> barnabas.v1.Error
+	8,  // 32: barnabas.v1.AlterShareGroupConfigRequest.config:type_name -> barnabas.v1.ShareGroupSettings
+	60, // 33: barnabas.v1.AlterShareGroupConfigResponse.error:type_name -> barnabas.v1.Error
+	33, // 34: barnabas.v1.DeleteShareGroupsResponse.groups:type_name -> barnabas.v1.DeletedShareGroup
+	60, // 35: barnabas.v1.DeletedShareGroup.error:type_name -> barnabas.v1.Error
+	36, // 36: barnabas.v1.ReadShareGroupStateResponse.state:type_name -> barnabas.v1.ShareGroupState
+	60, // 37: barnabas.v1.ReadShareGroupStateResponse.error:type_name -> barnabas.v1.Error
+	8,  // 38: barnabas.v1.ShareGroupState.settings:type_name -> barnabas.v1.ShareGroupSettings
+	8,  // 39: barnabas.v1.ShareGroupState.config:type_name -> barnabas.v1.ShareGroupSettings
+	37, // 40: barnabas.v1.ShareGroupState.partitions:type_name -> barnabas.v1.ShareGroupPartitionState
+	40, // 41: barnabas.v1.ShareGroupPartitionState.pages:type_name -> barnabas.v1.ShareGroupPage
+	38, // 42: barnabas.v1.ShareGroupPartitionState.redriven:type_name -> barnabas.v1.RedrivenRecords
+	39, // 43: barnabas.v1.RedrivenRecords.records:type_name -> barnabas.v1.RedrivenRecord
+	46, // 44: barnabas.v1.RedrivenRecord.dead_letter:type_name -> barnabas.v1.DeadLetterPosition
+	41, // 45: barnabas.v1.RedrivenRecord.tried:type_name -> barnabas.v1.ShareGroupTry
+	41, // 46: barnabas.v1.ShareGroupPage.tries:type_name -> barnabas.v1.ShareGroupTry
+	36, // 47: barnabas.v1.WriteShareGroupStateRequest.state:type_name -> barnabas.v1.ShareGroupState
+	60, // 48: barnabas.v1.WriteShareGroupStateResponse.error:type_name -> barnabas.v1.Error
+	60, // 49: barnabas.v1.PauseShareGroupResponse.error:type_name -> barnabas.v1.Error
+	49, // 50: barnabas.v1.ListDeadLettersResponse.dead_letters:type_name -> barnabas.v1.DeadLetter
+	60, // 51: barnabas.v1.ListDeadLettersResponse.error:type_name -> barnabas.v1.Error
+	46, // 52: barnabas.v1.DeadLetter.position:type_name -> barnabas.v1.DeadLetterPosition
+	61, // 53: barnabas.v1.DeadLetter.headers:type_name -> barnabas.v1.Header
+	46, // 54: barnabas.v1.DeadLetterSelection.positions:type_name -> barnabas.v1.DeadLetterPosition
+	50, // 55: barnabas.v1.RedriveDeadLettersRequest.selection:type_name -> barnabas.v1.DeadLetterSelection
+	55, // 56: barnabas.v1.RedriveDeadLettersResponse.skipped:type_name -> barnabas.v1.SkippedDeadLetter
+	60, // 57: barnabas.v1.RedriveDeadLettersResponse.error:type_name -> barnabas.v1.Error
+	50, // 58: barnabas.v1.DiscardDeadLettersRequest.selection:type_name -> barnabas.v1.DeadLetterSelection
+	55, // 59: barnabas.v1.DiscardDeadLettersResponse.skipped:type_name -> barnabas.v1.SkippedDeadLetter
+	60, // 60: barnabas.v1.DiscardDeadLettersResponse.error:type_name -> barnabas.v1.Error
+	46, // 61: barnabas.v1.SkippedDeadLetter.position:type_name -> barnabas.v1.DeadLetterPosition
+	3,  // 62: barnabas.v1.SkippedDeadLetter.reason:type_name -> barnabas.v1.DeadLetterSkipReason
+	4,  // 63: barnabas.v1.ShareService.ShareConsume:input_type -> barnabas.v1.ShareConsumeRequest
+	17, // 64: barnabas.v1.ShareService.ListShareGroups:input_type -> barnabas.v1.ListShareGroupsRequest
+	21, // 65: barnabas.v1.ShareService.DescribeShareGroups:input_type -> barnabas.v1.DescribeShareGroupsRequest
+	26, // 66: barnabas.v1.ShareService.AlterShareGroupOffsets:input_type -> barnabas.v1.AlterShareGroupOffsetsRequest
+	29, // 67: barnabas.v1.ShareService.AlterShareGroupConfig:input_type -> barnabas.v1.AlterShareGroupConfigRequest
+	31, // 68: barnabas.v1.ShareService.DeleteShareGroups:input_type -> barnabas.v1.DeleteShareGroupsRequest
+	34, // 69: barnabas.v1.ShareService.ReadShareGroupState:input_type -> barnabas.v1.ReadShareGroupStateRequest
+	42, // 70: barnabas.v1.ShareService.WriteShareGroupState:input_type -> barnabas.v1.WriteShareGroupStateRequest
+	44, // 71: barnabas.v1.ShareService.PauseShareGroup:input_type -> barnabas.v1.PauseShareGroupRequest
+	47, // 72: barnabas.v1.ShareService.ListDeadLetters:input_type -> barnabas.v1.ListDeadLettersRequest
+	51, // 73: barnabas.v1.ShareService.RedriveDeadLetters:input_type -> barnabas.v1.RedriveDeadLettersRequest
+	53, // 74: barnabas.v1.ShareService.DiscardDeadLetters:input_type -> barnabas.v1.DiscardDeadLettersRequest
+	11, // 75: barnabas.v1.ShareService.ShareConsume:output_type -> barnabas.v1.ShareConsumeResponse
+	18, // 76: barnabas.v1.ShareService.ListShareGroups:output_type -> barnabas.v1.ListShareGroupsResponse
+	22, // 77: barnabas.v1.ShareService.DescribeShareGroups:output_type -> barnabas.v1.DescribeShareGroupsResponse
+	28, // 78: barnabas.v1.ShareService.AlterShareGroupOffsets:output_type -> barnabas.v1.AlterShareGroupOffsetsResponse
+	30, // 79: barnabas.v1.ShareService.AlterShareGroupConfig:output_type -> barnabas.v1.AlterShareGroupConfigResponse
+	32, // 80: barnabas.v1.ShareService.DeleteShareGroups:output_type -> barnabas.v1.DeleteShareGroupsResponse
+	35, // 81: barnabas.v1.ShareService.ReadShareGroupState:output_type -> barnabas.v1.ReadShareGroupStateResponse
+	43, // 82: barnabas.v1.ShareService.WriteShareGroupState:output_type -> barnabas.v1.WriteShareGroupStateResponse
+	45, // 83: barnabas.v1.ShareService.PauseShareGroup:output_type -> barnabas.v1.PauseShareGroupResponse
+	48, // 84: barnabas.v1.ShareService.ListDeadLetters:output_type -> barnabas.v1.ListDeadLettersResponse
+	52, // 85: barnabas.v1.ShareService.RedriveDeadLetters:output_type -> barnabas.v1.RedriveDeadLettersResponse
+	54, // 86: barnabas.v1.ShareService.DiscardDeadLetters:output_type -> barnabas.v1.DiscardDeadLettersResponse
+	75, // [75:87] is the sub-list for method output_type
+	63, // [63:75] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_share_service_proto_init() }
@@ -4307,18 +4443,20 @@ func file_barnabas_v1_share_service_proto_init() {
 	}
 	file_barnabas_v1_share_service_proto_msgTypes[8].OneofWrappers = []any{}
 	file_barnabas_v1_share_service_proto_msgTypes[11].OneofWrappers = []any{}
-	file_barnabas_v1_share_service_proto_msgTypes[31].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[13].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[15].OneofWrappers = []any{}
 	file_barnabas_v1_share_service_proto_msgTypes[32].OneofWrappers = []any{}
-	file_barnabas_v1_share_service_proto_msgTypes[36].OneofWrappers = []any{}
-	file_barnabas_v1_share_service_proto_msgTypes[42].OneofWrappers = []any{}
-	file_barnabas_v1_share_service_proto_msgTypes[44].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[33].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[37].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[43].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[45].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_share_service_proto_rawDesc), len(file_barnabas_v1_share_service_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   51,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -227,7 +227,7 @@ function partitionOf({ topic, topicId, partition }: Position): Omit<OffsetQuery,
   return { topic, topicId, partition };
 }
 
-async function queryOffsets(
+export async function queryOffsets(
   router: ClusterRouter,
   queries: readonly OffsetQuery[],
 ): Promise<readonly (FoundOffset | BarnabasError)[]> {

@@ -1,8 +1,9 @@
 /**
  * This broker's own measurements over the last six hours, for HistoryService/DescribeHistory. Traffic is counted as it
- * occurs, and history-sampler.ts samples disks and groups.
+ * occurs, and history-sampler.ts samples disks, consumer groups and share groups.
  *
- * Memory use: 0.3 MB for the broker and its disks, plus 12 KB per topic and per group, for up to 1,000 of each.
+ * Memory use: 0.3 MB for the broker and its disks, plus 12 KB per topic and per consumer group and 35 KB per share
+ * group, for up to 1,000 of each.
  */
 import type { Clock } from '@barnabas/common';
 import { isInternalTopic } from '@barnabas/metadata';
@@ -10,9 +11,10 @@ import type { LocalHistory } from '@barnabas/api';
 import { v1 } from '@barnabas/protocol';
 
 const HOURS_MS = 6 * 3_600_000;
-const MAX_NAMES = 1_000;
+export const MAX_NAMES = 1_000;
 const MAX_DISKS = 100;
 const TRAFFIC = ['records_in', 'bytes_in', 'records_out', 'bytes_out'];
+const SHARE_METRICS = ['depth', 'oldest_age_ms', 'dead_letters', 'accepted', 'released', 'abandoned'] as const;
 /** The series name for the broker's totals. */
 const BROKER = '';
 
@@ -27,6 +29,7 @@ const RETENTION = {
     maxNames: MAX_NAMES,
     empty: Number.NaN,
   },
+  shareGroups: { ...everyInterval(30_000), metrics: SHARE_METRICS, maxNames: MAX_NAMES, empty: Number.NaN },
   disks: { ...everyInterval(60_000), metrics: ['used_bytes', 'total_bytes'], maxNames: MAX_DISKS, empty: Number.NaN },
 } satisfies Record<string, IntervalOptions>;
 
@@ -34,6 +37,7 @@ export class BrokerHistory implements LocalHistory {
   readonly #broker: IntervalValues;
   readonly #topics: IntervalValues;
   readonly #groups: IntervalValues;
+  readonly #shareGroups: IntervalValues;
   readonly #disks: IntervalValues;
 
   constructor(
@@ -44,6 +48,7 @@ export class BrokerHistory implements LocalHistory {
     this.#broker = new IntervalValues(RETENTION.broker, now);
     this.#topics = new IntervalValues(RETENTION.topics, now);
     this.#groups = new IntervalValues(RETENTION.groups, now);
+    this.#shareGroups = new IntervalValues(RETENTION.shareGroups, now);
     this.#disks = new IntervalValues(RETENTION.disks, now);
     // A broker that has had no traffic has a history of zeros.
     this.#broker.add(BROKER, now, []);
@@ -59,6 +64,12 @@ export class BrokerHistory implements LocalHistory {
 
   recordGroup(group: string, lag: number, committed: number, consumed: number): void {
     this.#groups.set(group, this.clock.now(), [lag, committed, consumed]);
+  }
+
+  /** A negative value is unknown. */
+  recordShareGroup(group: string, sample: Readonly<Record<(typeof SHARE_METRICS)[number], number>>): void {
+    const values = SHARE_METRICS.map((metric) => (sample[metric] < 0 ? Number.NaN : sample[metric]));
+    this.#shareGroups.set(group, this.clock.now(), values);
   }
 
   recordDisk(directory: string, usedBytes: number, totalBytes: number): void {
@@ -82,6 +93,8 @@ export class BrokerHistory implements LocalHistory {
         return this.#topics;
       case v1.HistorySubject.GROUP:
         return this.#groups;
+      case v1.HistorySubject.SHARE_GROUP:
+        return this.#shareGroups;
       case v1.HistorySubject.DISK:
         return this.#disks;
       default:

@@ -219,9 +219,9 @@ export class OpenLetters {
   }
 }
 
-const earlierGroupOf = (groupId: string): string => `${groupId}.redrive`;
+export const earlierGroupOf = (groupId: string): string => `${groupId}.redrive`;
 
-const positionIn = (state: v1.ShareGroupState | undefined, { name }: TopicImage, partition: number) =>
+export const positionIn = (state: v1.ShareGroupState | undefined, { name }: TopicImage, partition: number) =>
   state?.partitions.find((one) => one.topic === name && one.partition === partition);
 
 /** Removes up to `max` offsets that are not closed from the first range that has any. */

@@ -387,6 +387,32 @@ test('a redriven record and its delivery count survive a restart, and need queue
   expect(await new WireConsumer().got(1)).toEqual(['a/2']);
 });
 
+test('the list reports totals on request, with the age of records that have no consumer', async () => {
+  const shares = broker.connector.channel(BROKER_ADDRESS).client(v1.ShareServiceDefinition);
+  const totals = async (request: v1.ListShareGroupsRequest) =>
+    (await shares.listShareGroups(request)).groups[0]?.totals;
+  const consumer = new WireConsumer({ deadLetterTopic: 'dead' });
+  for (const value of ['a', 'b', 'c']) await send(value);
+  await consumer.got(3);
+  for (const index of [0, 1, 2]) await consumer.acknowledge(index, REJECT);
+  await until(async () => (await totals({ withTotals: true }))?.depth === 0);
+  await consumer.close();
+  await send('d', { partition: 1, timestampMs: 1_000 });
+  const selection = v1.DeadLetterSelection.create({ positions: [{ partition: 0, offset: 1 }] });
+  await shares.discardDeadLetters({ groupId: 'workers', selection });
+  await shares.pauseShareGroup({ groupId: 'workers', paused: true });
+  const expected = { depth: 1, inFlight: 0, oldestAgeMs: -1, deadLetterTopic: 'dead', deadLetters: 2, paused: true };
+  expect([await totals({}), await totals({ withTotals: true })]).toEqual([undefined, expected]);
+  expect(await totals({ withTotals: true, totalsGroupId: 'other' })).toBeUndefined();
+
+  // A client of 0.3.0 has redriven the first letter.
+  const offsets = [{ topic: 'dead', partition: 0, startOffset: 1 }];
+  await shares.alterShareGroupOffsets({ groupId: 'workers.redrive', offsets });
+  const detailed = await totals({ withTotals: true, totalsGroupId: 'workers' });
+  expect(detailed?.deadLetters).toBe(1);
+  expect(detailed?.oldestAgeMs).toBeGreaterThan(60_000);
+});
+
 describe('large records', () => {
   // The journal and value files would copy each record several times more.
   beforeEach(() => broker.controller.setFeatureLevel(STORAGE_VERSION, 0));

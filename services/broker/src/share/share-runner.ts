@@ -14,7 +14,7 @@ import type { ClusterRouter } from '@barnabas/client/internals';
 import type { Logger, ReadAheadMemory, Timer } from '@barnabas/common';
 import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, TopicImage } from '@barnabas/metadata';
-import { BarnabasError, SHARE_GROUP_STATE_TOPIC } from '@barnabas/protocol';
+import { BarnabasError, SHARE_GROUP_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import type { ServerEnvironment } from '@barnabas/rpc';
 import type { CoordinatorLog } from '../coordinator/coordinator-log.js';
 import { CoordinatorRuntime } from '../coordinator/coordinator-runtime.js';
@@ -127,7 +127,11 @@ export class ShareRunner implements Runner {
       log,
       timers,
       onRetried: () => this.#scheduleDispatch(),
-      onAbandoned: (abandoned) => reportAbandoned(abandoned, options),
+      onAbandoned: (abandoned) => {
+        reportAbandoned(abandoned, options);
+        for (const { sharePartition, offsets } of abandoned)
+          this.#count(sharePartition.groupId, 'abandoned', offsets.length);
+      },
     });
     this.#records = new QueuedRecords(new RecordLookup(router), image);
     this.#offsets = new PartitionOffsets(options);
@@ -258,9 +262,18 @@ export class ShareRunner implements Runner {
     );
     this.#scheduleDispatch(groupId, member.held.size === 0);
     const rejected = (await Promise.all(writes)).flat();
-    for (const [index, { type, offsets }] of requests.entries())
-      this.options.metrics.acknowledged(type, offsets.length - (rejected[index]?.length ?? 0));
+    for (const [index, { type, offsets }] of requests.entries()) {
+      const records = offsets.length - (rejected[index]?.length ?? 0);
+      this.options.metrics.acknowledged(type, records);
+      if (type === v1.AcknowledgeType.ACCEPT) this.#count(groupId, 'accepted', records);
+      else if (type === v1.AcknowledgeType.RELEASE) this.#count(groupId, 'released', records);
+    }
     return rejected;
+  }
+
+  #count(groupId: string, outcome: keyof ShareGroup['outcomes'], records: number): void {
+    const group = this.shard.group(groupId);
+    if (group !== undefined) group.outcomes[outcome] += records;
   }
 
   /** Sets the number of records that the consumer is requesting. */

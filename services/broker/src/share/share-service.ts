@@ -14,7 +14,9 @@ import { errorOf } from '../coordinator/request-outcome.js';
 import { DISCARD_POSITION, topicIdOf } from './core/index.js';
 import type { GroupState, ShareGroup, SharePartition, ShareSettings } from './core/index.js';
 import type { ShareCoordinator } from './share-coordinator.js';
+import { depthLookups } from './queue-depth.js';
 import { ShareSession } from './share-session.js';
+import { totalsOf } from './share-totals.js';
 import { notServingError } from '../lifecycle/not-available.js';
 
 export interface ShareServiceParts {
@@ -36,7 +38,7 @@ export function localShares(parts: ShareServiceParts): Handlers<typeof v1.ShareS
   const lettersOf = async (groupId: string) => (await now().runnerFor(groupId)).openLetters;
   return {
     shareConsume: (stream, context) => void new ShareSession(stream, context, { ...parts, coordinator: now() }),
-    listShareGroups: () => list(now()),
+    listShareGroups: (request) => list(request, now(), parts.router),
     describeShareGroups: async ({ groupIds }) => ({
       groups: await mapPaced(groupIds, (groupId) => describe(groupId, now(), parts.router)),
     }),
@@ -112,23 +114,36 @@ async function errorFrom(run: () => Promise<void>): Promise<v1.Error | undefined
   }
 }
 
-async function list(coordinator: ShareCoordinator): Promise<v1.ListShareGroupsResponse> {
+async function list(
+  { withTotals = false, totalsGroupId }: v1.ListShareGroupsRequest,
+  coordinator: ShareCoordinator,
+  router: ClusterRouter,
+): Promise<v1.ListShareGroupsResponse> {
   const errors: v1.Error[] = [];
-  const groups = await Promise.all(
-    coordinator.runners().map(async (running): Promise<v1.ListedShareGroup[]> => {
+  const byShard = await Promise.all(
+    coordinator.runners().map(async (running): Promise<ShareGroup[]> => {
       try {
         if (running.kind === 'none') throw running.error;
-        return await running.runner.request((shard) => {
-          const response = [...shard.groups()].map(({ groupId, members }) => ({ groupId, consumers: members.size }));
-          return { records: [], response };
-        });
+        return await running.runner.request((shard) => ({ records: [], response: [...shard.groups()] }));
       } catch (error) {
         errors.push(errorOf(error));
         return [];
       }
     }),
   );
-  return { groups: groups.flat(), errors };
+  const groups = byShard.flat();
+  const summed = withTotals ? groups.filter(({ groupId }) => groupId === (totalsGroupId ?? groupId)) : [];
+  const parts = { router, image: coordinator.image, isDetailed: totalsGroupId !== undefined };
+  const totals = summed.length === 0 ? [] : await totalsOf(summed, parts);
+  const byGroup = new Map(summed.map((group, index) => [group, totals[index]]));
+  return {
+    groups: groups.map((group) => ({
+      groupId: group.groupId,
+      consumers: group.members.size,
+      totals: byGroup.get(group),
+    })),
+    errors,
+  };
 }
 
 async function alter(request: v1.AlterShareGroupOffsetsRequest, coordinator: ShareCoordinator): Promise<void> {
@@ -230,45 +245,21 @@ async function describePartitions(
   coordinator: ShareCoordinator,
   router: ClusterRouter,
 ): Promise<v1.ShareGroupPartition[]> {
-  const known = [...group.partitions()].flatMap((partition) => {
-    const topic = coordinator.image.topics.withId(partition.sharePartition.topicId)?.name;
-    const isConsumed = !partition.progress.holdsDeadLetters || group.isSubscribedTo(partition.sharePartition.topicId);
-    return topic === undefined || partition.startOffset < 0 || !isConsumed ? [] : [{ topic, partition }];
-  });
-  // Consumers make progress during the lookup, so the depth is computed from this state.
-  const states = known.map(({ topic, partition }) => {
-    const { startOffset, finishedTo, finishedAhead } = partition.progress;
-    return { topic, partition, startOffset, finishedTo, unfinished: finishedTo - startOffset - finishedAhead };
-  });
+  const lookups = depthLookups(group, coordinator.image);
   const options = { isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED, timeoutMs: END_OFFSETS_MS };
-  const countFrom = (from: 'startOffset' | 'finishedTo') => {
-    const queries = states.map((state) => {
-      const { topicId, partition } = state.partition.sharePartition;
-      const lagIncludesAborted = group.settings.readsUncommitted;
-      return {
-        topic: state.topic,
-        topicId,
-        partition,
-        spec: 'latest' as const,
-        lagFrom: state[from],
-        lagIncludesAborted,
-      };
-    });
-    return listOffsets(router, queries, options).catch(() => []);
-  };
-  const hasUnfinished = states.some(({ unfinished }) => unfinished > 0);
-  const [ends, totals] = await Promise.all([countFrom('finishedTo'), hasUnfinished ? countFrom('startOffset') : []]);
-  return states.map(({ topic, partition, finishedTo, unfinished }, index) => {
-    const { offset = -1, lag = offset - finishedTo } = ends[index] ?? {};
-    // A new coordinator takes the gaps between finished records for unfinished until it has reread them.
-    const atMost = Math.max(totals[index]?.lag ?? Infinity, partition.acquired - partition.progress.redriven.size);
-    return describePartition(
-      topic,
-      partition,
-      offset,
-      offset < 0 ? -1 : Math.max(0, Math.min(atMost, unfinished + lag)) + partition.progress.redriven.size,
-    );
-  });
+  const find = (query: 'ahead' | 'all') =>
+    listOffsets(
+      router,
+      lookups.map((lookup) => lookup[query]),
+      options,
+    ).catch(() => []);
+  const [ends, totals] = await Promise.all([
+    find('ahead'),
+    lookups.some((one) => one.hasUnfinished) ? find('all') : [],
+  ]);
+  return lookups.map(({ topic, partition, depth }, index) =>
+    describePartition(topic, partition, ends[index]?.offset ?? -1, depth(ends[index], totals[index])),
+  );
 }
 
 function describePartition(

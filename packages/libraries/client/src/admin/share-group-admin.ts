@@ -117,7 +117,7 @@ export class ShareGroupAdmin {
       const { groups, errors } = await stub.listShareGroups({}, options);
       // Throwing retries the call while a coordinator is loading.
       if (errors[0] !== undefined) throw errorFromProto(errors[0]);
-      return groups;
+      return groups.map(({ groupId, consumers }) => ({ groupId, consumers }));
     });
   }
 

@@ -131,6 +131,8 @@ export class ShareGroup {
   #consumerSettings: v1.ShareGroupSettings | undefined;
   #config: v1.ShareGroupSettings | undefined;
   #isMirrored = false;
+  /** Running totals of records since this coordinator loaded the group, for the broker's history. Not stored. */
+  readonly outcomes = { accepted: 0, released: 0, abandoned: 0 };
   readonly #members = new Map<string, ShareMember>();
   /** The members in join order. */
   readonly #rotation: ShareMember[] = [];

@@ -54,6 +54,18 @@ export function finishedInEither(one: Position, other = one): { startOffset: num
   return { startOffset: Math.max(one.startOffset, other.startOffset), pages: [...pages.values()] };
 }
 
+/** The number of unfinished offsets in a range. `until` is exclusive. */
+export function countUnfinished({ startOffset, pages }: Position, from: number, until: number): number {
+  const first = Math.max(from, startOffset);
+  let count = Math.max(0, until - first);
+  for (const page of pages) {
+    const [position, base] = [{ startOffset, pages: [page] }, page.page * PAGE_RECORDS];
+    for (let offset = Math.max(first, base); offset < Math.min(until, base + PAGE_RECORDS); offset++)
+      if (isFinishedIn(position, offset)) count -= 1;
+  }
+  return count;
+}
+
 export function isFinishedIn({ startOffset, pages }: Position, offset: number): boolean {
   if (offset < startOffset) return true;
   const index = offset % PAGE_RECORDS;

@@ -46,7 +46,7 @@ export class RoutedShares {
       this.#relays.add(relay);
     },
     listShareGroups: (request, context) =>
-      this.#localFor(context)?.listShareGroups(request, context) ?? this.#list(context),
+      this.#localFor(context)?.listShareGroups(request, context) ?? this.#list(request, context),
     describeShareGroups: (request, context) =>
       this.#localFor(context)?.describeShareGroups(request, context) ?? this.#describe(request, context),
     alterShareGroupOffsets: (request, context) =>
@@ -160,14 +160,14 @@ export class RoutedShares {
   }
 
   /** Groups move with their coordinators. If a group is listed twice, the later response wins. */
-  async #list(context: CallContext): Promise<v1.ListShareGroupsResponse> {
+  async #list(request: v1.ListShareGroupsRequest, context: CallContext): Promise<v1.ListShareGroupsResponse> {
     const { router } = this.parts;
     const brokers = [...router.view.brokers.values()].filter(({ fenced }) => !fenced);
     const options = { timeoutMs: timeToTry(context), headers: FORWARDED_HEADERS, onBehalfOf: context.caller };
     const responses = await Promise.all(
       brokers.map(async ({ address }): Promise<v1.ListShareGroupsResponse> => {
         try {
-          return await router.channel(address).client(v1.ShareServiceDefinition).listShareGroups({}, options);
+          return await router.channel(address).client(v1.ShareServiceDefinition).listShareGroups(request, options);
         } catch (error) {
           return { groups: [], errors: [errorToProto(toBarnabasError(error))] };
         }

@@ -24,6 +24,12 @@ export enum HistorySubject {
   GROUP = 3,
   /** DISK - The disk of each log directory: used_bytes and total_bytes. */
   DISK = 4,
+  /**
+   * SHARE_GROUP - Each share group that the broker coordinates: depth, oldest_age_ms and dead_letters, as in ShareGroupTotals; and
+   * running totals of the records that were accepted, released, and abandoned (dead-lettered or dropped). Older brokers
+   * have none of these metrics.
+   */
+  SHARE_GROUP = 5,
 }
 
 /** Requests metric histories. */

@@ -315,6 +315,12 @@ export interface ShareAcknowledgementResults {
 
 /** Requests a list of all share groups. */
 export interface ListShareGroupsRequest {
+  /** Also report each group's totals, which takes a few requests for each broker rather than for each group. Default: false. */
+  withTotals?:
+    | boolean
+    | undefined;
+  /** With `with_totals`: report them only for this group. Default: for all groups. */
+  totalsGroupId?: string | undefined;
 }
 
 /** The share groups of all coordinators that responded. */
@@ -331,6 +337,30 @@ export interface ListedShareGroup {
   groupId: string;
   /** The current number of consumers. */
   consumers: number;
+  /** Present if it was requested, unless the coordinator is an older broker. */
+  totals?: ShareGroupTotals | undefined;
+}
+
+/** The state of a share group, summed over its partitions. */
+export interface ShareGroupTotals {
+  /** Number of unfinished records; -1 if unknown. */
+  depth: number;
+  /** Number of unfinished records that consumers currently hold. */
+  inFlight: number;
+  /**
+   * Age of the oldest record that is in flight or available for delivery, in milliseconds; 0 if the group has no such
+   * record, and -1 if unknown.
+   */
+  oldestAgeMs: number;
+  /** The group's dead letter topic; empty if it has none. */
+  deadLetterTopic: string;
+  /**
+   * Number of offsets in that topic that the group has not redriven or discarded; -1 if unknown. If others write to the
+   * topic too, this is an upper bound for the group's dead letters.
+   */
+  deadLetters: number;
+  /** An operator has paused the group. */
+  paused: boolean;
 }
 
 /** Requests the details of share groups. */
@@ -1892,11 +1922,17 @@ export const ShareAcknowledgementResults = {
 };
 
 function createBaseListShareGroupsRequest(): ListShareGroupsRequest {
-  return {};
+  return { withTotals: undefined, totalsGroupId: undefined };
 }
 
 export const ListShareGroupsRequest = {
-  encode(_: ListShareGroupsRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+  encode(message: ListShareGroupsRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.withTotals !== undefined) {
+      writer.uint32(8).bool(message.withTotals);
+    }
+    if (message.totalsGroupId !== undefined) {
+      writer.uint32(18).string(message.totalsGroupId);
+    }
     return writer;
   },
 
@@ -1907,6 +1943,20 @@ export const ListShareGroupsRequest = {
     while (reader.pos < end) {
       const tag = reader.uint32();
       switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.withTotals = reader.bool();
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.totalsGroupId = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1919,8 +1969,10 @@ export const ListShareGroupsRequest = {
   create(base?: DeepPartial<ListShareGroupsRequest>): ListShareGroupsRequest {
     return ListShareGroupsRequest.fromPartial(base ?? {});
   },
-  fromPartial(_: DeepPartial<ListShareGroupsRequest>): ListShareGroupsRequest {
+  fromPartial(object: DeepPartial<ListShareGroupsRequest>): ListShareGroupsRequest {
     const message = createBaseListShareGroupsRequest();
+    message.withTotals = object.withTotals ?? undefined;
+    message.totalsGroupId = object.totalsGroupId ?? undefined;
     return message;
   },
 };
@@ -1982,7 +2034,7 @@ export const ListShareGroupsResponse = {
 };
 
 function createBaseListedShareGroup(): ListedShareGroup {
-  return { groupId: "", consumers: 0 };
+  return { groupId: "", consumers: 0, totals: undefined };
 }
 
 export const ListedShareGroup = {
@@ -1992,6 +2044,9 @@ export const ListedShareGroup = {
     }
     if (message.consumers !== 0) {
       writer.uint32(16).int32(message.consumers);
+    }
+    if (message.totals !== undefined) {
+      ShareGroupTotals.encode(message.totals, writer.uint32(26).fork()).ldelim();
     }
     return writer;
   },
@@ -2017,6 +2072,13 @@ export const ListedShareGroup = {
 
           message.consumers = reader.int32();
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.totals = ShareGroupTotals.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2033,6 +2095,109 @@ export const ListedShareGroup = {
     const message = createBaseListedShareGroup();
     message.groupId = object.groupId ?? "";
     message.consumers = object.consumers ?? 0;
+    message.totals = (object.totals !== undefined && object.totals !== null)
+      ? ShareGroupTotals.fromPartial(object.totals)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseShareGroupTotals(): ShareGroupTotals {
+  return { depth: 0, inFlight: 0, oldestAgeMs: 0, deadLetterTopic: "", deadLetters: 0, paused: false };
+}
+
+export const ShareGroupTotals = {
+  encode(message: ShareGroupTotals, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.depth !== 0) {
+      writer.uint32(8).int64(message.depth);
+    }
+    if (message.inFlight !== 0) {
+      writer.uint32(16).int32(message.inFlight);
+    }
+    if (message.oldestAgeMs !== 0) {
+      writer.uint32(24).int64(message.oldestAgeMs);
+    }
+    if (message.deadLetterTopic !== "") {
+      writer.uint32(34).string(message.deadLetterTopic);
+    }
+    if (message.deadLetters !== 0) {
+      writer.uint32(40).int64(message.deadLetters);
+    }
+    if (message.paused !== false) {
+      writer.uint32(48).bool(message.paused);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ShareGroupTotals {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseShareGroupTotals();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.depth = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.inFlight = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.oldestAgeMs = longToNumber(reader.int64() as Long);
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.deadLetterTopic = reader.string();
+          continue;
+        case 5:
+          if (tag !== 40) {
+            break;
+          }
+
+          message.deadLetters = longToNumber(reader.int64() as Long);
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.paused = reader.bool();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ShareGroupTotals>): ShareGroupTotals {
+    return ShareGroupTotals.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShareGroupTotals>): ShareGroupTotals {
+    const message = createBaseShareGroupTotals();
+    message.depth = object.depth ?? 0;
+    message.inFlight = object.inFlight ?? 0;
+    message.oldestAgeMs = object.oldestAgeMs ?? 0;
+    message.deadLetterTopic = object.deadLetterTopic ?? "";
+    message.deadLetters = object.deadLetters ?? 0;
+    message.paused = object.paused ?? false;
     return message;
   },
 };
