@@ -8,7 +8,8 @@ import { HTTP_PROXIES, startHttpProxy } from './http-proxy.js';
 import { PAGES } from './steps.js';
 import type { Step } from './steps.js';
 
-const CHANGE = /^(Create|Add|Set|Edit|Delete|Reset|Produce|Redrive|Pause|Resume|Restart|Promote|Elect|Password)\b/;
+const CHANGE =
+  /^(Create|Add|Set|Edit|Delete|Reset|Produce|Redrive|Discard|Pause|Resume|Restart|Promote|Elect|Password)\b/;
 
 async function signIn(tab: Visitor, user: string, password: string): Promise<void> {
   await tab.go('topics');

@@ -23,6 +23,9 @@ const SMALL = {
 
 export interface Cluster {
   readonly client: BarnabasClient;
+  /** The gateway's gRPC address, and a client that has signed in there as admin. */
+  readonly gateway: string;
+  readonly gatewayClient: BarnabasClient;
   /** The URL of the console. */
   readonly url: string;
   close(): Promise<void>;
@@ -45,6 +48,7 @@ export async function startCluster(bigRecords: number, isHostile: boolean): Prom
       'authorizer.class.name': 'StandardAuthorizer',
       // The broker's own listener needs no credentials, so the test creates its data there.
       'super.users': 'User:admin;User:ANONYMOUS',
+      'push.allowed.destinations': '127.0.0.1',
       'console.allowed.hosts': 'listed.test',
       'console.connect.url': `http://127.0.0.1:${connectPort}`,
     },
@@ -57,8 +61,16 @@ export async function startCluster(bigRecords: number, isHostile: boolean): Prom
   const traffic = startTraffic(client);
   const connect = await startConnect(bootstrap, connectPort);
   const streams = await startStreams(bootstrap, path.join(nodes.root, 'streams'));
+  const gateway = node.bootstrap ?? '';
+  const security = {
+    'security.protocol': 'SASL_PLAINTEXT',
+    'sasl.username': 'admin',
+    'sasl.password': PASSWORDS.admin,
+  } as const;
   return {
     client,
+    gateway,
+    gatewayClient: nodes.client({ bootstrap: gateway }, { route: 'bootstrap', security }),
     url: `http://127.0.0.1:${node.http?.port}/console/`,
     async close() {
       clearInterval(traffic);

@@ -15,6 +15,7 @@ import { ACCESS_STEPS } from './access-steps.js';
 import { startBrowser } from './browser.js';
 import { startCluster } from './cluster.js';
 import { Visitor } from './console-tab.js';
+import { QUEUE_STEPS } from './queue-steps.js';
 import { PICTURES, SCALE_STEPS, STEPS } from './steps.js';
 
 const IMAGES = path.join(__dirname, '../../../../docs/images');
@@ -36,7 +37,9 @@ async function main(): Promise<number> {
   let failures = 0;
   try {
     for (const [name, step] of Object.entries(
-      values.screenshots ? PICTURES : { ...STEPS, ...ACCESS_STEPS, ...(values.short ? {} : SCALE_STEPS) },
+      values.screenshots
+        ? PICTURES
+        : { ...STEPS, ...QUEUE_STEPS, ...ACCESS_STEPS, ...(values.short ? {} : SCALE_STEPS) },
     )) {
       const startedAt = performance.now();
       try {

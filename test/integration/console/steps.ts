@@ -28,6 +28,7 @@ export const PAGES = [
     'group/billing',
     'queues',
     'queue/mail',
+    'queue/shop.Orders',
     'schemas',
   ],
   ...['sql', 'transactions', 'connect', 'connector/ticker', 'streams', 'mirrors', 'access', 'audit'],

@@ -1,12 +1,13 @@
-/** Cluster activity: traffic, disk usage, the busiest topics, the groups with the most lag, and recent changes. */
+/** Cluster activity: traffic, disk usage, the busiest topics, the groups with the most lag, queues, and recent changes. */
 import { sparkline, timeChart } from './chart.js';
 import { button, bytes, count, duration, element, link, pluralize, notice, renderPart } from './elements.js';
 import { fetchJson } from './gateway.js';
+import { queueBadges, upTo } from './queue-status.js';
 import { refreshPeriodically } from './refresh.js';
 import { time, zone } from './time-zone.js';
 
-const REFRESH_MS = 10_000;
-const MIN_RANGE_MS = 2 * 60_000;
+export const REFRESH_MS = 10_000;
+export const MIN_RANGE_MS = 2 * 60_000;
 const RANGES = [
   [15, '15 min'],
   [60, '1 hour'],
@@ -87,13 +88,15 @@ function tile(title, ...content) {
 }
 
 /** If the user is not authorized for some sections, the error is shown in place of the charts. */
-const listsOf = ({ now, traffic, disks, topics, groups, changes }) =>
+const listsOf = ({ now, traffic, disks, topics, groups, queues, changes }) =>
   [
     ['Highest consumer lag', groups, slowest],
+    queues.value?.all !== 0 && ['Queues', queues, queueList],
     ['Busiest topics', topics, busiest],
     ['Disks', disks, diskList],
     ['Recent changes', { value: changes }, (shown) => changeList(shown, now)],
   ]
+    .filter(Boolean)
     .filter(([, part]) => 'value' in part || part.message !== traffic.message)
     .map(([title, part, show]) => tile(title, renderPart(part, show)));
 
@@ -118,6 +121,29 @@ function slowest({ shown, behind, all }) {
   return [
     element('ol', { class: 'rows' }, rows),
     omittedCount > 0 && mutedText(link(`${pluralize(omittedCount, 'more group')} with lag`, 'groups')),
+  ];
+}
+
+function queueList({ shown, all }) {
+  const rows = shown.map((queue) =>
+    element(
+      'li',
+      {},
+      element(
+        'div',
+        {},
+        link(queue.groupId, 'queue', queue.groupId),
+        queue.deadLetters > 0
+          ? element('span', { class: 'warn' }, upTo(queue), pluralize(queue.deadLetters, 'dead letter'))
+          : element('span', { class: 'soft' }, pluralize(queue.consumers, 'consumer')),
+      ),
+      element('span', { class: 'badges' }, queueBadges(queue)),
+      element('b', { title: 'Queue depth' }, count(queue.depth), element('small', { class: 'soft' }, ' queued')),
+    ),
+  );
+  return [
+    element('ol', { class: 'rows' }, rows),
+    all > shown.length && mutedText(link(pluralize(all - shown.length, 'more queue'), 'queues')),
   ];
 }
 

@@ -14,7 +14,7 @@ const STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440].map((minutes) 
 export const clock = (at, withSeconds = false) => time(at).slice(11, withSeconds ? 19 : 16);
 
 /**
- * `format(value)` formats a value with its unit. Each line is `{ name, kind, values }`; `in` or `out` sets its colour.
+ * `format(value)` formats a value with its unit. Each line is `{ name, kind, values }`; its kind (`in`, `out`, `bad`) is a colour.
  * `draw({ startMs, intervalMs, sinceMs, now, lines })` renders the lines, and omits values before `sinceMs`.
  */
 export function timeChart(title, format) {

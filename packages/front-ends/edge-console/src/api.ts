@@ -8,6 +8,7 @@ import * as activity from './api/activity.js';
 import * as audit from './api/audit.js';
 import * as cluster from './api/cluster.js';
 import * as connect from './api/connect.js';
+import * as deadLetters from './api/dead-letters.js';
 import * as groups from './api/groups.js';
 import * as queues from './api/queues.js';
 import * as records from './api/records.js';
@@ -24,6 +25,7 @@ const MODULES = [
   records,
   groups,
   queues,
+  deadLetters,
   schemas,
   sql,
   transactions,

@@ -1,7 +1,7 @@
 /**
  * Decodes keys and values with their registered schemas, to show JSON alongside the bytes. A search preloads the
- * schemas of the topic's own subjects, so that reading never waits for one. For a single record, the schemas that it
- * references are loaded.
+ * schemas of the topic's own subjects, so that reading never waits for one. For given records, the schemas that they
+ * reference are loaded.
  */
 import type { BarnabasClient } from '@barnabas/client';
 import { stringifyJson } from '@barnabas/protocol';
@@ -32,10 +32,12 @@ export async function decodingOfTopic(client: BarnabasClient, topic: string): Pr
   return createDecoder(client, new Set(topicVersions.slice(-MAX_LOADED).map(({ id }) => id)));
 }
 
-export function decodingOfRecord(client: BarnabasClient, { key, value, headers }: v1.ConsumedRecord): Promise<Decode> {
-  const ids = [key, value && framedValue(value, headers)].flatMap((bytes) =>
-    bytes === undefined ? [] : (headerOf(bytes)?.id ?? []),
-  );
+type Encoded = Pick<v1.ConsumedRecord, 'key' | 'value' | 'headers'>;
+
+export function decodingOfRecords(client: BarnabasClient, records: readonly Encoded[]): Promise<Decode> {
+  const ids = records
+    .flatMap(({ key, value, headers }) => [key, value && framedValue(value, headers)])
+    .flatMap((bytes) => (bytes === undefined ? [] : (headerOf(bytes)?.id ?? [])));
   return createDecoder(client, new Set(ids));
 }
 

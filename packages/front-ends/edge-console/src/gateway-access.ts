@@ -33,6 +33,7 @@ export interface CallerView {
   readonly client: BarnabasClient;
   readonly log: ServiceClient<v1.LogServiceDefinition>;
   readonly security: ServiceClient<v1.SecurityServiceDefinition>;
+  readonly shares: ServiceClient<v1.ShareServiceDefinition>;
   readonly history: ServiceClient<v1.HistoryServiceDefinition>;
   /** The cluster changes that this gateway has observed. `permits` determines which of them the caller may see. */
   readonly changes: Pick<RecentChanges, 'sinceMs' | 'all'>;
@@ -93,6 +94,7 @@ export async function viewOf(
     client,
     log: channel.client(v1.LogServiceDefinition),
     security: channel.client(v1.SecurityServiceDefinition),
+    shares: channel.client(v1.ShareServiceDefinition),
     history: channel.client(v1.HistoryServiceDefinition),
     changes,
     permits,

@@ -2,6 +2,7 @@
  * The permissions that the console's actions require. Responses list the forbidden actions, and the page hides them.
  * Nothing here enforces a permission: the node authorizes every call.
  */
+import type { ShareGroupDescription } from '@barnabas/client';
 import type { Parameters } from '@barnabas/edge/http';
 import { AUDIT_TOPIC, isInternalTopic, topicOfSubject } from '@barnabas/metadata';
 import type { Access } from '@barnabas/metadata/acls';
@@ -9,7 +10,6 @@ import { CLUSTER_NAME } from '@barnabas/protocol';
 import type { CallerView } from './gateway-access.js';
 
 type Operation = Access['operation'];
-type Partitions = readonly { readonly topic: string }[];
 
 /** The most names that any query accepts. */
 const MAX_NAMES = 200;
@@ -63,17 +63,28 @@ export const forbiddenOnGroup = (view: CallerView, group: string): readonly stri
 export const forbiddenOnOffsets = (view: CallerView, group: string, topic: string): readonly string[] =>
   forbiddenAmong({ 'delete-offsets': onGroup(view, 'DELETE', group) && onTopic(view, 'READ', topic) });
 
+/** `hasControls`: whether the cluster's queue.version has the operations that earlier releases lack. */
 export function forbiddenOnQueue(
   view: CallerView,
-  queue: { readonly groupId: string; readonly deadLetterTopic: string; readonly partitions: Partitions },
+  queue: ShareGroupDescription,
+  hasControls: boolean,
 ): readonly string[] {
-  const { groupId, deadLetterTopic, partitions } = queue;
+  const { groupId, deadLetterTopic, partitions, config } = queue;
+  // A description omits the topics that the caller may not see.
   const onAllTopics = (operation: Operation): boolean =>
-    partitions.every(({ topic }) => onTopic(view, operation, topic));
+    partitions.length > 0 && partitions.every(({ topic }) => onTopic(view, operation, topic));
   const mayReadDeadLetters = onTopic(view, 'READ', deadLetterTopic);
+  const mayClose =
+    mayReadDeadLetters &&
+    (onGroup(view, 'READ', `${groupId}.redrive`) || (hasControls && onGroup(view, 'READ', groupId)));
+  const mayConfigure = hasControls && onGroup(view, 'ALTER_CONFIGS', groupId);
   return forbiddenAmong({
     'read-dead-letters': mayReadDeadLetters,
-    redrive: mayReadDeadLetters && onGroup(view, 'READ', `${groupId}.redrive`) && onAllTopics('WRITE'),
+    redrive: mayClose && onAllTopics('WRITE'),
+    discard: mayClose && hasControls,
+    pause: mayConfigure,
+    // The operator's other settings are sent again, including the dead letter topic.
+    limit: mayConfigure && (config.deadLetterTopic === undefined || onTopic(view, 'WRITE', config.deadLetterTopic)),
     reset: onGroup(view, 'READ', groupId) && onAllTopics('READ'),
     delete: onGroup(view, 'DELETE', groupId),
   });

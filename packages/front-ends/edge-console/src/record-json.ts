@@ -58,7 +58,7 @@ export function showRecord(record: v1.ConsumedRecord, limits: TruncationLimits, 
   };
 }
 
-function withDecoded(cell: Cell, decoded: Decoded | undefined, limits: TruncationLimits): Cell {
+export function withDecoded(cell: Cell, decoded: Decoded | undefined, limits: TruncationLimits): Cell {
   if (cell === null || decoded === undefined) return cell;
   const { text, isCut } = truncateText(decoded.json, limits);
   return { ...cell, decoded: { schema: decoded.schema, json: isCut ? `${text}…` : text } };

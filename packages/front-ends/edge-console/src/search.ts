@@ -16,7 +16,7 @@ import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { CallerView } from './gateway-access.js';
 import { matcherOf, withFields } from './matcher.js';
 import type { Filters } from './matcher.js';
-import { decodingOfRecord, decodingOfTopic } from './decoding.js';
+import { decodingOfRecords, decodingOfTopic } from './decoding.js';
 import type { Decode } from './decoding.js';
 import { Merge } from './partition-merge.js';
 import type { Cursor } from './partition-merge.js';
@@ -316,6 +316,6 @@ export async function readOne(
   if (record === undefined) {
     throw new BarnabasError('OFFSET_OUT_OF_RANGE', `No record exists at offset ${offset} of ${topic}-${partition}`);
   }
-  const decode = await decodingOfRecord(view.client, record);
+  const decode = await decodingOfRecords(view.client, [record]);
   return withFields(showRecord(record, extent, decode), record, decode, extent.characters);
 }

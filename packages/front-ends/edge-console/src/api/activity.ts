@@ -1,6 +1,6 @@
 /**
- * Cluster activity for the overview page: traffic, disk usage, the busiest topics, the groups with the most lag, and
- * recent changes. Brokers retain the history (HistoryService), so data is available as soon as the page opens.
+ * Cluster activity for the overview page: traffic, disk usage, the busiest topics, the groups with the most lag,
+ * queues, and recent changes. Brokers retain the history (HistoryService), so it is available when the page opens.
  */
 import { paceVerdict } from '@barnabas/client';
 import { supportTopicsAmong } from '@barnabas/client/internals';
@@ -13,6 +13,7 @@ import type { History, Values } from '../metric-history.js';
 import { part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 import type { RecentChange } from '../recent-changes.js';
+import { notableQueues } from './queue-list.js';
 
 /** The longest history that brokers retain. */
 const MAX_MINUTES = 360;
@@ -28,13 +29,14 @@ export const pages: Readonly<Record<string, Page>> = {
     const minutes = parameters.optionalInteger('minutes', MAX_MINUTES) ?? 60;
     const now = view.client.router.environment.clock.now();
     const sinceMs = now - Math.max(1, minutes) * MINUTE_MS;
-    const [traffic, disks, topics, groups] = await Promise.all([
+    const [traffic, disks, topics, groups, queues] = await Promise.all([
       part(trafficOf(view, sinceMs)),
       part(disksOf(view, now - MAX_MINUTES * MINUTE_MS)),
       part(busiestTopics(view, sinceMs, now)),
       part(slowestGroups(view, sinceMs, now)),
+      part(notableQueues(view, TOP_COUNT)),
     ]);
-    return { now, sinceMs, traffic, disks, topics, groups, changes: await changesFor(view) };
+    return { now, sinceMs, traffic, disks, topics, groups, queues, changes: await changesFor(view) };
   },
 };
 
