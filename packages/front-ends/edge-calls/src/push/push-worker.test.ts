@@ -14,6 +14,7 @@ async function startWorker() {
   const calls: { request: TargetRequest; respond: (response: TargetResponse) => void }[] = [];
   const acknowledged: string[] = [];
   const spans: unknown[] = [];
+  let lastId = 0;
   let listener: StreamListener<v1.ShareConsumeResponse>;
   let demand = 0;
   const receive = (response: v1.ShareConsumeResponse['response']) => listener.onMessage({ response });
@@ -24,6 +25,7 @@ async function startWorker() {
       if (request?.$case === 'start')
         time.after(0, () => receive({ $case: 'started', started: { memberId: 'm', recordLockDurationMs: 30_000 } }));
       if (request?.$case !== 'acknowledge') return;
+      lastId = request.acknowledge.correlationId;
       for (const { type, offsets, unattempted } of [
         request.acknowledge,
         ...(request.acknowledge.more?.acknowledgements ?? []),
@@ -75,8 +77,13 @@ async function startWorker() {
     receive({ $case: 'records', records: { records: [{ record, deliveryCount: 1 }] } });
   };
   const breakStream = () => listener.onClose(new BarnabasError('NETWORK_EXCEPTION', 'broken'));
+  const refuse = (...refusedOffsets: number[]) =>
+    receive({
+      $case: 'acknowledged',
+      acknowledged: v1.ShareAcknowledged.create({ correlationId: lastId, refusedOffsets }),
+    });
   await pass(50);
-  return { time, memory, calls, acknowledged, spans, pass, deliver, breakStream, demand: () => demand };
+  return { time, memory, calls, acknowledged, spans, pass, deliver, breakStream, refuse, demand: () => demand };
 }
 
 const OK = { ...CONNECTED, body: Buffer.from('done') };
@@ -122,6 +129,22 @@ test('a broken stream repeats neither a running delivery nor one whose acceptanc
   calls[1]?.respond(OK);
   await pass();
   expect([calls.length, acknowledged]).toEqual([2, ['accepted 0', 'accepted 0', 'accepted 1']]);
+});
+
+test('an acceptance that a new coordinator refuses is repeated if the record has been redelivered meanwhile', async () => {
+  const { calls, acknowledged, pass, deliver, breakStream, refuse } = await startWorker();
+  for (const offset of [0, 1]) deliver(offset);
+  for (const { respond } of calls) respond(OK);
+  await pass();
+  breakStream();
+  await pass(200);
+  acknowledged.length = 0;
+  deliver(0);
+  refuse(0, 1);
+  await pass();
+  refuse(0);
+  await pass();
+  expect([calls.length, acknowledged]).toEqual([2, ['accepted 0']]);
 });
 
 test("a delivery has a span below the record's", async () => {

@@ -177,7 +177,7 @@ export class PushWorker {
       if (record === undefined) continue;
       const id = positionOf(record.partition, record.offset);
       // After a broken stream or an expired lock, the earlier delivery acknowledges the record.
-      if (this.#held.has(id) || this.#stream.isFinishing(id)) continue;
+      if (this.#held.has(id) || this.#stream.absorbRedelivery(id)) continue;
       const held = { id, record, attempt, lockedMs, bytes: 0 };
       let bytes = RECORD_OVERHEAD_BYTES + (record.key?.length ?? 0) + 2 * (record.value?.length ?? 0);
       for (const { key, value } of record.headers) bytes += key.length + (value?.length ?? 0);

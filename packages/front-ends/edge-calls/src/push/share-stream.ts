@@ -3,7 +3,8 @@
  * once per turn of the event loop.
  *
  * Invariant: an ACCEPT or REJECT is resent on each new stream until it has a response. Until then, a redelivery of its
- * record is ignored.
+ * record is ignored. A new coordinator refuses it if it has not read the record yet, so it is then sent once more, under
+ * the lock of that redelivery.
  */
 import { atEndOfTurn, Backoff, deferred } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
@@ -50,7 +51,8 @@ export class ShareStream {
   #unsent = new Map<Verdict, Map<number, v1.ShareAcknowledge>>();
   #resend: v1.ShareAcknowledge[] = [];
   readonly #sent = new Map<number, v1.ShareAcknowledge>();
-  readonly #finishing = new Set<string>();
+  /** Whether each record with a pending ACCEPT or REJECT has been redelivered since that was sent. */
+  readonly #finishing = new Map<string, boolean>();
   /** The last demand, minus the records received since. The coordinator may have more, if some were in flight. */
   #demand = 0;
   #hasDemanded = false;
@@ -63,8 +65,11 @@ export class ShareStream {
     this.#open();
   }
 
-  acknowledge({ topic, partition, offset }: v1.ConsumedRecord, verdict: Verdict): void {
-    if (isFinal(verdict)) this.#finishing.add(positionOf(partition, offset));
+  acknowledge(
+    { topic, partition, offset }: Pick<v1.ConsumedRecord, 'topic' | 'partition' | 'offset'>,
+    verdict: Verdict,
+  ): void {
+    if (isFinal(verdict)) this.#finishing.set(positionOf(partition, offset), false);
     else if (this.lockDurationMs === 0) return;
     let byPartition = this.#unsent.get(verdict);
     if (byPartition === undefined) this.#unsent.set(verdict, (byPartition = new Map<number, v1.ShareAcknowledge>()));
@@ -74,8 +79,11 @@ export class ShareStream {
     this.flushSoon();
   }
 
-  isFinishing(position: string): boolean {
-    return this.#finishing.has(position);
+  /** Takes over a redelivery, and returns true, if the record's ACCEPT or REJECT has no response yet. */
+  absorbRedelivery(position: string): boolean {
+    if (!this.#finishing.has(position)) return false;
+    this.#finishing.set(position, true);
+    return true;
   }
 
   flushSoon(): void {
@@ -140,11 +148,15 @@ export class ShareStream {
     this.#timer = timers.after(this.#backoff.afterEnd(clock.monotonic()), () => this.#open());
   }
 
-  #onResponse({ correlationId }: v1.ShareAcknowledged): void {
+  #onResponse({ correlationId, refusedOffsets }: v1.ShareAcknowledged): void {
     const request = this.#sent.get(correlationId);
     this.#sent.delete(correlationId);
     if (request === undefined || !isFinal(request)) return;
-    for (const offset of request.offsets) this.#finishing.delete(positionOf(request.partition, offset));
+    const { topic, partition, offsets, type, reason, failureCode } = request;
+    const redelivered = refusedOffsets.filter((offset) => this.#finishing.get(positionOf(partition, offset)));
+    for (const offset of offsets) this.#finishing.delete(positionOf(partition, offset));
+    const verdict = { type, reason, failureCode };
+    for (const offset of redelivered) this.acknowledge({ topic, partition, offset }, verdict);
   }
 
   #takeUnsent(): v1.ShareAcknowledge[] {
