@@ -47,6 +47,10 @@ export const suites = {
     groups: ['consumer groups under faults', program('faults/groups/main')],
     rolling: ["a rolling restart of a group's members", program('faults/groups/rolling-restart')],
     queues: ['share groups while workers and brokers are killed', program('faults/queues/main')],
+    'durable-calls': [
+      'ordinary gRPC clients and servers while the server and nodes are down',
+      program('faults/durable-calls/main'),
+    ],
     streams: ['a streams application while instances are killed', program('faults/streams/main')],
     connect: ['Connect while workers are killed', program('faults/connect/main')],
     connectors: ['the bundled connectors against real servers, under faults', program('faults/connectors/main')],
@@ -157,6 +161,7 @@ export const toolsOf = {
   model: ['spin', 'cc'],
   'hung-disk': ['cc'],
   'chaos:transactions': ['python'],
+  'durable-calls': ['python', 'go'],
   alerts: ['prometheus', 'cc', 'strace', 'ext4'],
   libraries: ['python', 'go', 'cc'],
   conformance: ['python', 'go', 'nginx'],

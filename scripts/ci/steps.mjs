@@ -70,6 +70,11 @@ const timed = {
     run: 'suite queues --minutes 0.3 --languages typescript --workers 4 --delay-seconds 15',
     feature: [`${BROKER}/share`, `${CLIENT}/queue`],
   },
+  'durable-calls': {
+    run: 'suite durable-calls --short',
+    full: 'suite durable-calls',
+    feature: [`${FRONT_ENDS}/edge-calls`, 'examples/durable-calls'],
+  },
   streams: { run: 'suite streams --minutes 0.3 --instances 2', feature: ['packages/libraries/streams'] },
   connect: { run: 'suite connect --seconds 15', feature: ['packages/libraries/connect'] },
   'replace-disks': {

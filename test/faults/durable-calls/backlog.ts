@@ -87,7 +87,9 @@ export async function runBacklog(dataDir: string, calls: number): Promise<boolea
     const keys = Array.from({ length: CUSTOMERS }, (_, index) => `customer-${index}`);
     const rounds = Math.ceil(calls / CUSTOMERS);
     for (let number = 1; number <= rounds; number++) {
-      await Promise.all(keys.map((key) => producer.send({ topic: SERVICE, key, value: orderOf(key, number), headers })));
+      await Promise.all(
+        keys.map((key) => producer.send({ topic: SERVICE, key, value: orderOf(key, number), headers })),
+      );
       if (number === Math.ceil(rounds / 10) || number === rounds)
         await Promise.all(nodes.map((node) => watchIdle(node, `${number * CUSTOMERS} calls waiting`)));
     }

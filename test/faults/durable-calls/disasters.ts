@@ -77,7 +77,7 @@ export async function runDisasters(dataDir: string): Promise<boolean> {
   server = startServer();
   await sleep(QUIET_MS);
   if (arrived.length > 0) problems.push(`the standby delivered ${arrived.length} calls before its promotion`);
-  await standby.client.admin().alterMirrors('primary', 'failover');
+  await standby.client.admin().alterMirrors('primary', 'promote');
   await checkRecovery('standby', standby);
 
   arrived = [];

@@ -40,7 +40,7 @@ const SETTINGS = {
 };
 
 export async function runOutage({ dataDir, outageMs, isShort }: OutageOptions): Promise<boolean> {
-  const [go, python, java] = [goProgram(), await pythonServer(), isShort ? undefined : javaClient()];
+  const [go, python, java] = [goProgram(), pythonServer(), isShort ? undefined : javaClient()];
   if (!isShort) requireTools('grpcurl');
   const startedMs = performance.now();
   const log = (text: string): void => console.log(`${clock(startedMs)} ${text}`);
@@ -128,6 +128,7 @@ export async function runOutage({ dataDir, outageMs, isShort }: OutageOptions): 
     await Promise.all(clients.map((one) => one.kill()));
     if (!isShort) acknowledged.push(...(await callByReflection(cluster.bootstrap[0] ?? '')));
     await untilDelivered(client, () => arrived.length);
+    log('all calls are delivered');
     await server.kill();
 
     const stored = (await readLog(client, SERVICE)).flatMap(({ headers }) => headers);

@@ -5,7 +5,6 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
-import { python } from '../../conformance/toolchains.js';
 import { hashOf } from '../../support/examples.js';
 import { repository } from '../../support/node-process.js';
 import { requireTools } from '../../support/tools.js';
@@ -37,9 +36,10 @@ export function javaClient(): Command {
   return ['java', '-XX:+UseSerialGC', '-Xmx64m', '-jar', path.join(folder, 'target', 'client.jar')];
 }
 
-/** Uses the environment that has grpcio-tools for the other suites, to save an installation. */
-export async function pythonServer(): Promise<Command> {
-  return [await python(), path.join(EXAMPLE, 'server.py')];
+export function pythonServer(): Command {
+  const install: Command = ['./bin/python', '-m', 'pip', 'install', '--quiet', '--no-compile', 'grpcio-tools'];
+  const folder = build('python', [], [['python3', '-m', 'venv', '.'], install]);
+  return [path.join(folder, 'bin', 'python'), path.join(EXAMPLE, 'server.py')];
 }
 
 export function goProgram(): string {

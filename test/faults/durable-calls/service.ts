@@ -8,16 +8,20 @@ import { PROTO } from './programs.js';
 export const SERVICE = 'shop.v1.Orders';
 
 export async function register(client: BarnabasClient, target: string): Promise<void> {
-  await client.admin().calls().registerService({
-    files: [{ path: 'orders.proto', text: readFileSync(PROTO, 'utf8') }],
-    keyField: 'customer_id',
-    target: { url: `grpc://${target}` },
-  });
+  await client
+    .admin()
+    .calls()
+    .registerService({
+      files: [{ path: 'orders.proto', text: readFileSync(PROTO, 'utf8') }],
+      keyField: 'customer_id',
+      target: { url: `grpc://${target}` },
+    });
 }
 
 export const groupOf = (client: BarnabasClient): Promise<ShareGroupDescription> =>
   until(
-    async () => (await client.admin().shareGroups().describe([SERVICE])).find(({ partitions }) => partitions.length > 0),
+    async () =>
+      (await client.admin().shareGroups().describe([SERVICE])).find(({ partitions }) => partitions.length > 0),
     { what: 'the share group', retryErrors: true, intervalMs: 200 },
   );
 
