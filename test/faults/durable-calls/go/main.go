@@ -48,14 +48,13 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func attempt(ctx context.Context, stub OrdersClient, order *Order, isQuote bool) (string, error) {
+func attempt(ctx context.Context, stub OrdersClient, order *Order, isQuote bool, timeout time.Duration) (string, error) {
 	if isQuote {
 		price, err := stub.Quote(ctx, order)
 		response := fmt.Sprintf("%s %d %d", price.GetCustomerId(), price.GetNumber(), price.GetCents())
 		return fmt.Sprintf("Quote %s %d -> %s", order.CustomerId, order.Number, response), err
 	}
-	// The deadline is shorter than a failover, so attempts overlap on the two gateways.
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	_, err := stub.Place(ctx, order)
 	return fmt.Sprintf("Place %s %d", order.CustomerId, order.Number), err
@@ -63,8 +62,13 @@ func attempt(ctx context.Context, stub OrdersClient, order *Order, isQuote bool)
 
 func call(stubs []OrdersClient, order *Order, isQuote bool) {
 	ctx := metadata.AppendToOutgoingContext(context.Background(), "idempotency-key", rand.Text())
+	// The first deadline is shorter than a failover, so attempts overlap on the two gateways.
+	timeout := time.Second
 	for index := int(order.Number); ; index++ {
-		line, err := attempt(ctx, stubs[index%len(stubs)], order, isQuote)
+		line, err := attempt(ctx, stubs[index%len(stubs)], order, isQuote, timeout)
+		if status.Code(err) == codes.DeadlineExceeded {
+			timeout += 100 * time.Millisecond
+		}
 		if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
 			fmt.Println(must(line, err))
 			return

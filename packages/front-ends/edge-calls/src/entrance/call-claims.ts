@@ -12,7 +12,7 @@ import { MINUTE_MS } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { IDEMPOTENCY_KEY } from './call-records.js';
 import type { ReplyTerms } from './call-records.js';
-import { KeyedAppends } from './keyed-appends.js';
+import { KeyedAppends, keyedLogOf, READ_OPTIONS } from './keyed-appends.js';
 
 /** The stored value, as JSON. */
 interface ClaimValue {
@@ -30,29 +30,31 @@ export interface Claim extends ClaimValue {
 
 /** Partitions remember a request id for at least this long. */
 const WINDOW_MS = 10 * MINUTE_MS;
-const TIMEOUT_MS = 30_000;
 
 export class CallClaims {
   readonly #appends: KeyedAppends;
 
   constructor(private readonly router: ClusterRouter) {
-    this.#appends = new KeyedAppends(router);
+    this.#appends = new KeyedAppends(keyedLogOf(router));
   }
 
   /**
    * Returns the claim that is in force, which is a new one if there is none, or if it is `outdated`. Throws
    * INVALID_REQUEST if that claim is for another request.
    */
-  async claim(topic: string, callId: string, wanted: Omit<ClaimValue, 'atMs'>, outdated?: Claim): Promise<Claim> {
+  async claim(
+    topic: string,
+    callId: string,
+    wanted: Omit<ClaimValue, 'atMs'>,
+    signal: AbortSignal,
+    outdated?: Claim,
+  ): Promise<Claim> {
     const { clock } = this.router.environment;
     const key = `claim/${callId}`;
     for (let lastOffset = outdated?.offset ?? -1; ; ) {
       const value = { ...wanted, atMs: clock.now() };
-      const { isAppended, offset } = await this.#appends.append(topic, {
-        key,
-        value: JSON.stringify(value),
-        lastOffset,
-      });
+      const record = { key, value: JSON.stringify(value), lastOffset };
+      const { isAppended, offset } = await this.#appends.append(topic, record, signal);
       if (isAppended) return { ...value, offset };
       lastOffset = offset;
       const found = lastOffset === -1 ? undefined : await this.#read(topic, key, lastOffset);
@@ -70,7 +72,7 @@ export class CallClaims {
   }
 
   async #read(topic: string, key: string, from: number): Promise<Claim> {
-    const options = { partition: 0, from, isolationLevel: 'read_uncommitted', timeoutMs: TIMEOUT_MS } as const;
+    const options = { ...READ_OPTIONS, from };
     for await (const { value, offset } of keyHistory(this.router, topic, key, options))
       return { ...(JSON.parse(String(value)) as ClaimValue), offset };
     throw new BarnabasError(

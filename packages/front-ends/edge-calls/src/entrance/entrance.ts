@@ -216,9 +216,10 @@ export class Entrance implements DynamicServices {
   /** Stores the call, unless another attempt has. */
   async #writeOnce(call: Call, reply?: ReplyTerms, outdated?: Claim): Promise<Claim> {
     const { callId = '', digest = '' } = call.identity ?? {};
-    const claim = await this.#claims.claim(replyTopicOf(call.topic), callId, { digest, reply }, outdated);
+    const { signal } = call.context;
+    const claim = await this.#claims.claim(replyTopicOf(call.topic), callId, { digest, reply }, signal, outdated);
     // The caller may have made its next call, which this one must not follow.
-    call.context.signal.throwIfAborted();
+    signal.throwIfAborted();
     await this.#write(call, claim.reply, claim);
     return claim;
   }
