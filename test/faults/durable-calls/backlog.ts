@@ -80,7 +80,7 @@ export async function runBacklog(dataDir: string, calls: number): Promise<boolea
 
   try {
     const target = `127.0.0.1:${await reservePort()}`;
-    await register(client, target);
+    await register(cluster.bootstrap.join(','), target);
     await untilState(client, 'TARGET_DOWN');
     const producer = client.producer({ lingerMs: 5 });
     const headers = { [REQUEST_HEADERS.method]: `${SERVICE}/Place` };

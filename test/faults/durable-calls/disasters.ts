@@ -5,14 +5,13 @@
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
-import { command } from '../../support/command.js';
 import { link } from '../../support/mirrors.js';
 import { reservePort } from '../../support/ports.js';
 import { Server } from '../../support/server.js';
 import { until, waitForEnd } from '../../support/until.js';
 import { check } from './checker.js';
 import { goProgram, Running } from './programs.js';
-import { depthOf, register, report, untilDelivered, untilState } from './service.js';
+import { barnabas, depthOf, register, report, untilDelivered, untilState } from './service.js';
 
 /** Longer than the interval at which a gateway checks a target that is down. */
 const QUIET_MS = 3_000;
@@ -41,19 +40,15 @@ export async function runDisasters(dataDir: string): Promise<boolean> {
     await waitForEnd(`the calls of "${prefix}"`, caller.ended, { timeoutMs: 60_000 });
     return lines;
   };
-  const barnabas = async ({ node }: Site, ...args: string[]): Promise<void> => {
-    const { code, err } = await command(args, node);
-    if (code !== 0) throw new Error(`barnabas ${args.join(' ')} failed: ${err}`);
-  };
 
   const primary = await start('primary');
-  await register(primary.client, target);
+  await register(primary.node.bootstrap, target);
   let server = startServer();
   await call(primary, 'delivered', 10);
   await untilDelivered(primary.client, () => arrived.length);
   await server.kill();
   const waiting = await call(primary, 'waiting', 4);
-  await barnabas(primary, 'backup', 'create', backup);
+  await barnabas(primary.node.bootstrap, 'backup', 'create', backup);
 
   const checkRecovery = async (name: string, site: Site): Promise<void> => {
     await untilState(site.client, 'RUNNING');
@@ -83,7 +78,7 @@ export async function runDisasters(dataDir: string): Promise<boolean> {
   arrived = [];
   server = startServer();
   const restored = await start('restored');
-  await barnabas(restored, 'backup', 'restore', backup);
+  await barnabas(restored.node.bootstrap, 'backup', 'restore', backup);
   await checkRecovery('restored cluster', restored);
   return report(problems);
 }

@@ -73,7 +73,7 @@ export async function runOutage({ dataDir, outageMs, isShort }: OutageOptions): 
 
   try {
     const target = `127.0.0.1:${await reservePort()}`;
-    await register(client, target);
+    await register(cluster.bootstrap.join(','), target);
     for (const gateway of cluster.bootstrap) await untilServed(gateway);
     let server = new Running([go, 'server', target], onArrival);
     const load = [cluster.bootstrap.join(','), String(CUSTOMERS_PER_CLIENT), ENDLESS];
@@ -82,8 +82,9 @@ export async function runOutage({ dataDir, outageMs, isShort }: OutageOptions): 
     /** Six calls include one with a response, so a call that hangs cannot go unnoticed. */
     const untilAllProgress = (): Promise<void> => {
       const before = new Map(completed);
-      const count = () => [...completed].filter(([key, number]) => number >= (before.get(key) ?? 0) + 6).length;
-      const all = clients.length * CUSTOMERS_PER_CLIENT;
+      const count = () =>
+        [...completed].reduce((sum, [key, number]) => sum + Math.min(6, number - (before.get(key) ?? 0)), 0);
+      const all = 6 * clients.length * CUSTOMERS_PER_CLIENT;
       return waitFor('every customer to complete more calls', () => count() === all, {
         timeoutMs: 90_000,
         progress: count,

@@ -1,22 +1,19 @@
 /** The example's service on a cluster: its registration, and the state of its queue. */
-import { readFileSync } from 'node:fs';
 import type { BarnabasClient, ShareGroupDescription } from '@barnabas/client';
+import { command } from '../../support/command.js';
 import { until, waitFor } from '../../support/until.js';
 import { PROTO } from './programs.js';
 
 /** The name of the service, and also of its topic, share group and subscription. */
 export const SERVICE = 'shop.v1.Orders';
 
-export async function register(client: BarnabasClient, target: string): Promise<void> {
-  await client
-    .admin()
-    .calls()
-    .registerService({
-      files: [{ path: 'orders.proto', text: readFileSync(PROTO, 'utf8') }],
-      keyField: 'customer_id',
-      target: { url: `grpc://${target}` },
-    });
+export async function barnabas(bootstrap: string, ...args: string[]): Promise<void> {
+  const { code, err } = await command(args, { bootstrap });
+  if (code !== 0) throw new Error(`barnabas ${args.join(' ')} failed: ${err}`);
 }
+
+export const register = (bootstrap: string, target: string): Promise<void> =>
+  barnabas(bootstrap, 'services', 'register', PROTO, '--target', `grpc://${target}`, '--key-field', 'customer_id');
 
 export const groupOf = (client: BarnabasClient): Promise<ShareGroupDescription> =>
   until(

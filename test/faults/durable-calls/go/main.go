@@ -67,7 +67,7 @@ func call(stubs []OrdersClient, order *Order, isQuote bool) {
 	for index := int(order.Number); ; index++ {
 		line, err := attempt(ctx, stubs[index%len(stubs)], order, isQuote, timeout)
 		if status.Code(err) == codes.DeadlineExceeded {
-			timeout += 100 * time.Millisecond
+			timeout *= 2
 		}
 		if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
 			fmt.Println(must(line, err))

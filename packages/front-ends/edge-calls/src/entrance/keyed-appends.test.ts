@@ -10,7 +10,7 @@ function start(duringAppend = (): void => {}) {
       await Promise.resolve();
       duringAppend();
       const keyIndex = records.findIndex(({ key }) => key.startsWith('old'));
-      if (keyIndex >= 0) throw new BarnabasError('APPEND_CONFLICT', '', { facts: { keyIndex, actualOffset: 7 } });
+      if (keyIndex >= 0) throw new BarnabasError('APPEND_CONFLICT', '', { keyIndex, actualOffset: 7 });
       return records.map(() => ({ offset: 8 }));
     },
     findLater: async (_, { key }) => (key.startsWith('old') ? 7 : undefined),
