@@ -34,7 +34,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await client.close();
   connector.close();
-  await node.stop();
+  await node.stop(0);
 });
 
 const create = (...names: string[]) => admin.createTopics(names.map((name) => ({ name, partitions: 1 })));
