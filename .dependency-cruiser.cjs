@@ -292,6 +292,8 @@ const table = {
     'packages/libraries/client',
     'packages/libraries/streams',
     'packages/libraries/connect',
+    'packages/libraries/schemas',
+    'packages/front-ends/edge-calls',
     'packages/front-ends/sql',
     'packages/server/api/src/subscribe',
     'services/controller',
@@ -351,7 +353,8 @@ module.exports = {
     {
       name: 'only-the-list-imports-edges',
       severity: 'error',
-      from: { path: WORKSPACE, pathNot: [EDGE_LIST, ...NOT_CHECKED] },
+      // The simulator builds gateways of its own, with the edge that it tests.
+      from: { path: WORKSPACE, pathNot: [EDGE_LIST, '^packages/tools/sim/src/calls/', ...NOT_CHECKED] },
       to: { path: Object.keys(nodeEdges).map((edge) => `^${escape(edge)}\\/`), pathNot: '^$1' },
     },
     {

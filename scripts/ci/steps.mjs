@@ -203,6 +203,7 @@ const background = {
   ...simulation('cleanup', 6, 10),
   ...simulation('mirrors', 6, 60),
   ...simulation('applications', 6, 60),
+  ...simulation('calls', 6, 60),
   ...simulation('raft', 60, 300, 1001),
   ...simulation('broker', 40, 100),
   model: { run: 'suite model' },

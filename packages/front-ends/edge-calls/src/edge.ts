@@ -12,13 +12,18 @@ import { DefinitionStore } from './definitions/definition-store.js';
 import { Entrance } from './entrance/entrance.js';
 import { ServiceCatalog } from './entrance/service-catalog.js';
 import { PushDelivery } from './push/push-delivery.js';
+import type { MakeRunner } from './push/push-delivery.js';
 import { subscriptionHandlers } from './push/subscription-handlers.js';
 import { serviceHandlers } from './services/service-handlers.js';
 import { ServicePlans } from './services/service-schemas.js';
 import { DestinationGuard } from './targets/destination-guard.js';
 import { DESTINATIONS_KEY, LOOPBACK_DESTINATIONS } from './targets/destinations.js';
 
-export function makeCalls(edge: EdgeParts, { config, isLoopbackOnly }: EdgeSettings<CallsConfig>): Edge {
+export function makeCalls(
+  edge: EdgeParts,
+  { config, isLoopbackOnly }: EdgeSettings<CallsConfig>,
+  makeRunner?: MakeRunner,
+): Edge {
   const { environment, router, callers, localServer, makeTopic, onFault } = edge;
   let image: MetadataImage | undefined;
   const isUnsecured = callers !== undefined && !callers.authenticator && !callers.refusal && !callers.permits;
@@ -32,11 +37,15 @@ export function makeCalls(edge: EdgeParts, { config, isLoopbackOnly }: EdgeSetti
     destinations: new DestinationGuard(allowed, resolve),
     image: () => present(image, 'the metadata'),
   };
-  const push = new PushDelivery(parts, {
-    keystoreLocation: config['push.ssl.keystore.location'] ?? undefined,
-    keyPassword: config['push.ssl.key.password'] ?? undefined,
-    truststoreLocation: config['push.ssl.truststore.location'] ?? undefined,
-  });
+  const push = new PushDelivery(
+    parts,
+    {
+      keystoreLocation: config['push.ssl.keystore.location'] ?? undefined,
+      keyPassword: config['push.ssl.key.password'] ?? undefined,
+      truststoreLocation: config['push.ssl.truststore.location'] ?? undefined,
+    },
+    makeRunner,
+  );
   edge.follow({
     name: 'calls',
     publish(_changes, latest) {

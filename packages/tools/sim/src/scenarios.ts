@@ -1,6 +1,7 @@
 /** The list of available scenarios. */
 import { applicationsScenario } from './applications/scenario.js';
 import { brokerScenario } from './broker/scenario.js';
+import { callsScenario } from './calls/scenario.js';
 import { carelessScenario } from './careless/scenario.js';
 import { cleanupScenario } from './cleanup/scenario.js';
 import { clusterScenario } from './cluster/scenario.js';
@@ -30,4 +31,5 @@ export const SCENARIOS: readonly Scenario[] = [
   carelessScenario,
   mirrorsScenario,
   applicationsScenario,
+  callsScenario,
 ];

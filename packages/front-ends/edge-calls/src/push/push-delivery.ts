@@ -9,8 +9,11 @@ import { CertificateStore } from '@barnabas/rpc';
 import type { CertificateSources } from '@barnabas/rpc';
 import type { CallParts } from '../definitions/call-parts.js';
 import { PushMetrics } from './push-metrics.js';
-import type { PushRunner } from './push-runner.js';
+import type { PushRunner, PushRunnerParts } from './push-runner.js';
 import type { PushStatus } from './subscription-handlers.js';
+
+/** Creates a runner with targets of its own, instead of those on the network. */
+export type MakeRunner = (parts: Omit<PushRunnerParts, 'openTarget'>) => PushRunner;
 
 export class PushDelivery {
   readonly #metrics: PushMetrics;
@@ -23,6 +26,7 @@ export class PushDelivery {
   constructor(
     private readonly parts: CallParts,
     private readonly sources: CertificateSources,
+    private readonly makeRunner?: MakeRunner,
   ) {
     this.#metrics = new PushMetrics(parts.environment.metrics, () => this.#runner?.samples() ?? []);
   }
@@ -60,6 +64,8 @@ export class PushDelivery {
   }
 
   async #load(server: LocalServer): Promise<PushRunner> {
+    const parts = { ...this.parts, server, metrics: this.#metrics };
+    if (this.makeRunner !== undefined) return (this.#runner = this.makeRunner(parts));
     const { PushRunner: Runner } = await import('./push-runner.js');
     const { openTarget } = await import('../targets/open-target.js');
     const { environment, destinations } = this.parts;
@@ -70,11 +76,6 @@ export class PushDelivery {
       timers: environment.timers,
       clock: environment.clock,
     };
-    return (this.#runner = new Runner({
-      ...this.parts,
-      server,
-      metrics: this.#metrics,
-      openTarget: (url, service) => openTarget(url, service, network),
-    }));
+    return (this.#runner = new Runner({ ...parts, openTarget: (url, service) => openTarget(url, service, network) }));
   }
 }
