@@ -95,6 +95,8 @@ interface Change {
   readonly state: () => Promise<unknown>;
   /** Default: the name of the RPC. */
   readonly action?: string;
+  /** The actions of the other changes that the call makes with the caller's rights, which are recorded first. */
+  readonly preceding?: readonly string[];
   /** A variant without effect, for calls that take effect each time. Default: the same request again. */
   readonly futile?: object;
   /** The error of a precondition that no call can observe. The call is repeated until it holds. */
@@ -231,6 +233,14 @@ const CHANGES: Readonly<Record<string, Change>> = {
     state: read('GetSchemaConfig', { subject: 's' }),
   },
   DeleteSchemas: { request: { subject: 's' }, state: read('ListSubjects') },
+  RegisterService: {
+    request: {
+      files: [{ path: 's.proto', text: 'syntax = "proto3"; message M {} service S { rpc Call(M) returns (M); }' }],
+    },
+    preceding: ['CreateTopics', 'RegisterSchema', 'RegisterSchema'],
+    state: read('ListRegisteredServices'),
+  },
+  UnregisterService: { request: { name: 'S' }, state: read('ListRegisteredServices') },
   Execute: {
     action: 'CreateStream',
     request: { sql: "CREATE STREAM IF NOT EXISTS s (n INTEGER) WITH (topic='kept')" },
@@ -325,7 +335,7 @@ const NOT_CHANGES = `
   Subscribe ConsumerGroupHeartbeat StreamsGroupHeartbeat JoinGroup SyncGroup Heartbeat LeaveGroup FindCoordinator
   FetchOffsets ListGroups DescribeGroups DescribeStreamsGroups
   ShareConsume ListShareGroups DescribeShareGroups ReadShareGroupState ListDeadLetters
-  ListPushSubscriptions
+  ListPushSubscriptions ListRegisteredServices
   InitTransactions AddParticipants EndTransaction PrepareTransaction CompleteTransaction
   ListTransactions DescribeTransactions DescribeProducers
   DescribeConfigs DescribeClientQuotas DescribeTenants ListPartitionReassignments DescribeReplicas DescribeHealing
@@ -343,7 +353,7 @@ test('every public RPC is classified', () => {
 
 test.each(Object.entries(CHANGES))(
   '%s is recorded as a success exactly when it takes effect',
-  async (name, { state, action = name, futile, ...row }) => {
+  async (name, { state, action = name, preceding = [], futile, ...row }) => {
     const request = typeof row.request === 'function' ? ((await row.request()) as object) : row.request;
     const observe = async (): Promise<string> => JSON.stringify([await state()]);
     const before = await observe();
@@ -362,7 +372,9 @@ test.each(Object.entries(CHANGES))(
     );
     expect({ response, events }).toEqual({
       response,
-      events: [expect.objectContaining({ action, outcome: 'success', principal: 'User:admin' })],
+      events: [...preceding, action].map(
+        (one) => expect.objectContaining({ action: one, outcome: 'success', principal: 'User:admin' }) as unknown,
+      ),
     });
     await until(async () => (await observe()) !== before, 'the call has taken effect');
 

@@ -1617,6 +1617,230 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  name: registeredservices.barnabas.internal
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  group: barnabas.internal
+  scope: Namespaced
+  names:
+    kind: RegisteredService
+    listKind: RegisteredServiceList
+    plural: registeredservices
+    singular: registeredservice
+    categories:
+      - barnabas
+  versions:
+    - name: v1
+      served: true
+      storage: true
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: Topic
+          jsonPath: .spec.topic
+          type: string
+        - name: Ready
+          jsonPath: .status.conditions[?(@.type=="Ready")].status
+          type: string
+        - name: Message
+          jsonPath: .status.conditions[?(@.type=="Ready")].message
+          type: string
+          priority: 1
+        - name: Age
+          jsonPath: .metadata.creationTimestamp
+          type: date
+      schema:
+        openAPIV3Schema:
+          type: object
+          description: A gRPC service whose calls gateways store and deliver. Deleting it keeps its topics and subjects.
+          properties:
+            spec:
+              type: object
+              description: Complete registration of the service. Its name is the service's full name, such as shop.v1.Orders.
+              properties:
+                files:
+                  type: array
+                  description: The file that defines the service, followed by all that it imports, except Google's well-known types.
+                  maxItems: 500
+                  items:
+                    type: object
+                    description: A .proto file.
+                    properties:
+                      path:
+                        type: string
+                        description: Path by which other files import it.
+                        minLength: 1
+                      text:
+                        type: string
+                        description: Text of the file.
+                        minLength: 1
+                        maxLength: 1000000
+                    required:
+                      - path
+                      - text
+                topic:
+                  type: string
+                  description: "Topic that stores the calls. Default: the service's name."
+                  minLength: 1
+                partitions:
+                  type: integer
+                  description: Partitions of the topic, if it must be created.
+                  minimum: 1
+                  maximum: 1000000
+                target:
+                  type: object
+                  description: Server that receives the calls. If omitted, they wait for queue workers.
+                  properties:
+                    url:
+                      type: string
+                      description: grpc://HOST:PORT, or grpcs://HOST:PORT with TLS.
+                      minLength: 1
+                    timeoutMs:
+                      type: integer
+                      description: "Time limit of one delivery, in ms. Default: 30000."
+                      minimum: 1
+                      maximum: 86400000
+                    maxConcurrency:
+                      type: integer
+                      description: "Concurrent deliveries per gateway. Default: 256."
+                      minimum: 1
+                      maximum: 5000
+                  required:
+                    - url
+                keyField:
+                  type: string
+                  description: "Request field whose value is the key, such as customer.id. Default: no key."
+                  minLength: 1
+                methods:
+                  type: array
+                  description: Settings of individual methods.
+                  maxItems: 1000
+                  items:
+                    type: object
+                    description: Settings of one method.
+                    properties:
+                      name:
+                        type: string
+                        description: Name of the method.
+                        minLength: 1
+                      keyField:
+                        type: string
+                        description: Takes precedence over the service's keyField.
+                        minLength: 1
+                      outlivesCaller:
+                        type: boolean
+                        description: Whether a call is still delivered after its caller's deadline.
+                    required:
+                      - name
+                signingSecret:
+                  type: object
+                  description: "Source of the secret that signs deliveries: whsec_ and 24 to 64 bytes in base64. If omitted, the current
+                    secret is kept, or one is generated and never shown."
+                  properties:
+                    secretKeyRef:
+                      type: object
+                      description: Reads it from a Secret in the same namespace.
+                      properties:
+                        name:
+                          type: string
+                          description: Name of the Secret.
+                          minLength: 1
+                        key:
+                          type: string
+                          description: "Key in the Secret. Default: signingSecret."
+                          minLength: 1
+                      required:
+                        - name
+                  x-kubernetes-validations:
+                    - rule: "[has(self.secretKeyRef)].filter(given, given).size() == 1"
+                      message: must have one of secretKeyRef
+                name:
+                  type: string
+                  description: "Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name."
+                  minLength: 1
+                deletionPolicy:
+                  type: string
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
+                  enum:
+                    - Retain
+                    - Delete
+              x-kubernetes-validations:
+                - rule: "[has(self.files)].filter(given, given).size() == 1"
+                  message: must have one of files
+            status:
+              type: object
+              description: Status observed by the operator.
+              properties:
+                observedGeneration:
+                  type: integer
+                  format: int64
+                  description: Generation of the spec that the operator last processed.
+                name:
+                  type: string
+                  description: The cluster object that this resource manages.
+                secret:
+                  type: string
+                  description: Secret that holds the generated password or certificate.
+                topicId:
+                  type: string
+                  description: Topic id (topics only).
+                sourceClusterId:
+                  type: string
+                  description: Id of the source cluster (mirrors only).
+                lag:
+                  type: integer
+                  format: int64
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
+                connectorStatus:
+                  type: object
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
+                  x-kubernetes-preserve-unknown-fields: true
+                conditions:
+                  type: array
+                  description: The Ready condition reports whether the cluster matches the spec.
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type
+                  items:
+                    type: object
+                    required:
+                      - type
+                      - status
+                      - reason
+                      - message
+                      - lastTransitionTime
+                    properties:
+                      type:
+                        type: string
+                      status:
+                        type: string
+                        enum:
+                          - "True"
+                          - "False"
+                          - Unknown
+                      reason:
+                        type: string
+                      message:
+                        type: string
+                      observedGeneration:
+                        type: integer
+                        format: int64
+                      lastTransitionTime:
+                        type: string
+                        format: date-time
+          required:
+            - spec
+          x-kubernetes-validations:
+            - rule: "(has(self.spec) && has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec) &&
+                has(oldSelf.spec.name) ? oldSelf.spec.name : oldSelf.metadata.name)"
+              message: spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create
+                another.
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
   name: connectors.barnabas.internal
   annotations:
     helm.sh/resource-policy: keep
@@ -1896,6 +2120,177 @@ spec:
                         format: date-time
           required:
             - spec
+          x-kubernetes-validations:
+            - rule: "(has(self.spec) && has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec) &&
+                has(oldSelf.spec.name) ? oldSelf.spec.name : oldSelf.metadata.name)"
+              message: spec.name cannot be changed, because the existing object would be orphaned. Delete this resource and create
+                another.
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: pushsubscriptions.barnabas.internal
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  group: barnabas.internal
+  scope: Namespaced
+  names:
+    kind: PushSubscription
+    listKind: PushSubscriptionList
+    plural: pushsubscriptions
+    singular: pushsubscription
+    categories:
+      - barnabas
+  versions:
+    - name: v1
+      served: true
+      storage: true
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: Topic
+          jsonPath: .spec.topic
+          type: string
+        - name: Ready
+          jsonPath: .status.conditions[?(@.type=="Ready")].status
+          type: string
+        - name: Message
+          jsonPath: .status.conditions[?(@.type=="Ready")].message
+          type: string
+          priority: 1
+        - name: Age
+          jsonPath: .metadata.creationTimestamp
+          type: date
+      schema:
+        openAPIV3Schema:
+          type: object
+          description: Delivers a queue's records to an HTTP URL or a gRPC method. Deleting it keeps the topic and the share group.
+          properties:
+            spec:
+              type: object
+              description: Complete definition of the subscription. Its share group has the same name.
+              properties:
+                topic:
+                  type: string
+                  description: "Topic to deliver. Default: the name."
+                  minLength: 1
+                target:
+                  type: object
+                  description: Receiver of the records. Gateways must be allowed to call it.
+                  properties:
+                    url:
+                      type: string
+                      description: An http:// or https:// URL, or grpc://HOST:PORT/package.Service/Method (grpcs:// with TLS).
+                      minLength: 1
+                    timeoutMs:
+                      type: integer
+                      description: "Time limit of one delivery, in ms. Default: 30000."
+                      minimum: 1
+                      maximum: 86400000
+                    maxConcurrency:
+                      type: integer
+                      description: "Concurrent deliveries per gateway. Default: 256."
+                      minimum: 1
+                      maximum: 5000
+                  required:
+                    - url
+                signingSecret:
+                  type: object
+                  description: "Source of the secret that signs deliveries: whsec_ and 24 to 64 bytes in base64. If omitted, the current
+                    secret is kept, or one is generated and never shown."
+                  properties:
+                    secretKeyRef:
+                      type: object
+                      description: Reads it from a Secret in the same namespace.
+                      properties:
+                        name:
+                          type: string
+                          description: Name of the Secret.
+                          minLength: 1
+                        key:
+                          type: string
+                          description: "Key in the Secret. Default: signingSecret."
+                          minLength: 1
+                      required:
+                        - name
+                  x-kubernetes-validations:
+                    - rule: "[has(self.secretKeyRef)].filter(given, given).size() == 1"
+                      message: must have one of secretKeyRef
+                name:
+                  type: string
+                  description: "Name in the cluster, for names that are not valid in Kubernetes. Default: metadata.name."
+                  minLength: 1
+                deletionPolicy:
+                  type: string
+                  description: Whether the object in the cluster is retained or deleted when this resource is deleted.
+                  enum:
+                    - Retain
+                    - Delete
+              required:
+                - target
+            status:
+              type: object
+              description: Status observed by the operator.
+              properties:
+                observedGeneration:
+                  type: integer
+                  format: int64
+                  description: Generation of the spec that the operator last processed.
+                name:
+                  type: string
+                  description: The cluster object that this resource manages.
+                secret:
+                  type: string
+                  description: Secret that holds the generated password or certificate.
+                topicId:
+                  type: string
+                  description: Topic id (topics only).
+                sourceClusterId:
+                  type: string
+                  description: Id of the source cluster (mirrors only).
+                lag:
+                  type: integer
+                  format: int64
+                  description: Lag of the group, sink connector or mirror at the last check, in records.
+                connectorStatus:
+                  type: object
+                  description: State of the connector and its tasks, in Kafka Connect format (connectors only).
+                  x-kubernetes-preserve-unknown-fields: true
+                conditions:
+                  type: array
+                  description: The Ready condition reports whether the cluster matches the spec.
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type
+                  items:
+                    type: object
+                    required:
+                      - type
+                      - status
+                      - reason
+                      - message
+                      - lastTransitionTime
+                    properties:
+                      type:
+                        type: string
+                      status:
+                        type: string
+                        enum:
+                          - "True"
+                          - "False"
+                          - Unknown
+                      reason:
+                        type: string
+                      message:
+                        type: string
+                      observedGeneration:
+                        type: integer
+                        format: int64
+                      lastTransitionTime:
+                        type: string
+                        format: date-time
           x-kubernetes-validations:
             - rule: "(has(self.spec) && has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec) &&
                 has(oldSelf.spec.name) ? oldSelf.spec.name : oldSelf.metadata.name)"

@@ -192,6 +192,42 @@ async function quickStart(suite: OperatorSuite, server: ApiServer): Promise<void
   await server.request('PATCH', `${API}/connectors/my-source`, RELEASE, 'application/merge-patch+json');
 }
 
+/** The target is the operator's probe port, which serves HTTP but not gRPC. The topics stay empty. */
+async function durableCalls(suite: OperatorSuite, server: ApiServer): Promise<void> {
+  const stringData = { signingSecret: `whsec_${btoa('x'.repeat(24))}` };
+  const secret = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'hooks' }, stringData };
+  await server.request('POST', `/api/v1/namespaces/${NAMESPACE}/secrets`, JSON.stringify(secret));
+  const signingSecret = { secretKeyRef: { name: 'hooks' } };
+  const text = 'syntax = "proto3"; package shop; message M { string id = 1; } service Cart { rpc Add(M) returns (M); }';
+  const service = { name: 'shop.Cart', files: [{ path: 'cart.proto', text }], keyField: 'id', signingSecret };
+  await suite.apply('registeredservices', 'RegisteredService', 'cart', {
+    ...service,
+    target: { url: `grpc://${suite.probes}` },
+  });
+  await suite.apply('pushsubscriptions', 'PushSubscription', 'hooks', {
+    topic: 'my-topic',
+    target: { url: `http://${suite.probes}/` },
+    signingSecret,
+  });
+  const { body } = await suite.apply('registeredservices', 'RegisteredService', 'wrong', { topic: 'wrong' });
+  suite.is('a service without files is rejected', /must have one of files/.test(body.message ?? ''), body.message);
+  const reasons = { 'registeredservices/cart': 'TargetDown', 'pushsubscriptions/hooks': 'AsDeclared' };
+  for (const [resourcePath, reason] of Object.entries(reasons)) {
+    await suite.becomes(
+      `${resourcePath} is ${reason}`,
+      async () => (await suite.condition(`${API}/${resourcePath}`))?.reason === reason,
+    );
+    await server.request('DELETE', `${API}/${resourcePath}`);
+    await suite.becomes('and is deleted', async () => (await suite.get(`${API}/${resourcePath}`)) === undefined);
+  }
+  const { out } = await suite.barnabas('subscriptions', 'list', '--json');
+  suite.is(
+    'their subscriptions are gone, and their topics stay',
+    out === '[]\n' && (await suite.has('shop.Cart')),
+    out,
+  );
+}
+
 /** Deletes a resource without its operator. */
 const RELEASE = JSON.stringify({ metadata: { finalizers: null } });
 
@@ -258,6 +294,7 @@ async function prove(suite: OperatorSuite, server: ApiServer): Promise<void> {
     );
   });
   await quickStart(suite, server);
+  await durableCalls(suite, server);
   await suite.apply('schemas', 'Schema', 'orders-value', { schema: '"string"' });
   await suite.becomes('a Schema is registered', () => suite.isReady(`${API}/schemas/orders-value`));
 
@@ -361,7 +398,7 @@ async function main(): Promise<number> {
   const dataDir = path.join(directory, 'data');
   const clients = makeAuthority({ commonName: 'clients', days: 1 });
   const trust = { 'listener.name.secured.ssl.truststore.certificates': clients.certificate };
-  const config = { ...NODE, ...tls, ...listeners, ...trust };
+  const config = { ...NODE, ...tls, ...listeners, ...trust, 'push.allowed.destinations': `127.0.0.1:${probes}` };
   const start = () => startNode({ dataDir, logger: silentLogger, config });
   const node = await start();
   const suite = new OperatorSuite(server, directory, start, node, `127.0.0.1:${probes}`);

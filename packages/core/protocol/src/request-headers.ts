@@ -45,3 +45,10 @@ export const METADATA_HEADER_PREFIX = 'barnabas.metadata.';
 
 /** The topic for the replies to a queue's requests. */
 export const replyTopicOf = (topic: string): string => `${topic}.replies`;
+
+/** The settings of a registered service's reply topic. Idempotency keys are looked up there, and have no schema ids. */
+export const REPLY_TOPIC_CONFIGS = {
+  'key.index.enable': 'true',
+  'key.schema.validation': 'none',
+  'value.schema.validation': 'none',
+} as const;

@@ -9,7 +9,7 @@ import { ManagedObjects } from './cluster/managed-objects.js';
 import type { ManagedObject } from './cluster/managed-objects.js';
 import { planFor, planRemoval } from './cluster/plan-objects.js';
 import type { Target } from './cluster/target.js';
-import { API_VERSION, KINDS, hasDependencies, inOrder } from './core/index.js';
+import { API_VERSION, KINDS, hasDependencies, inOrder, isNeededBy, plan } from './core/index.js';
 import type { KindName, Plan } from './core/index.js';
 import type { LocatedDeclaration, Lookalike } from './documents/read-documents.js';
 import { resolveSources } from './sources.js';
@@ -111,6 +111,12 @@ async function* prune(
     const sameKind = undeclared.filter(({ kind }) => kind === name);
     yield* severalAtATime(name, sameKind, (one) =>
       attempt({ ...one, where: undefined }, options, target, async () => {
+        // Pruning a group only resets its settings.
+        const user = one.kind === 'Group' ? undefined : declared.find((candidate) => isNeededBy(candidate, one));
+        if (user !== undefined) {
+          const planned = plan(true, { notes: [`it was not deleted, because ${user.kind} ${user.name} uses it`] });
+          return { planned, result: 'unchanged', remember: () => Promise.resolve() };
+        }
         const named = options.lookalikes?.find(({ kind, names }) => kind === one.kind && names.includes(one.name));
         if (named !== undefined) {
           throw new Error(

@@ -4,8 +4,8 @@
  */
 import type { Clock, Logger, Metrics, Sample } from '@barnabas/common';
 import type { Target } from '@barnabas/state';
-import { API_GROUP, KINDS } from '@barnabas/state/core';
-import type { Kind } from '@barnabas/state/core';
+import { API_GROUP, KINDS, isNeededBy } from '@barnabas/state/core';
+import type { Declaration, Kind } from '@barnabas/state/core';
 import { needsReconcile, managedObjectName } from './core/index.js';
 import type { Resource } from './core/index.js';
 import { ClientsCa } from './clients-ca.js';
@@ -151,6 +151,7 @@ class Session {
         passwords: this.#passwords,
         authority: this.#authority,
         now: () => clock.now(),
+        awaitsOthers: (declaration) => this.#awaitsOthers(declaration),
         duplicatesOf: (of, one) => this.#duplicatesOf(of, one),
       });
       if (changes.length > 0) logger.info('Changed the cluster', { object: key, changes });
@@ -168,6 +169,15 @@ class Session {
       logger.warn('Failed to reconcile resource', { action, object: key, error: String(error) });
       this.#queue.failed(key, clock.monotonic());
     }
+  }
+
+  #awaitsOthers(declaration: Declaration): boolean {
+    return [...this.#resources.values()].some(
+      ({ kind, resource }) =>
+        resource.status?.conditions === undefined &&
+        resource.metadata.deletionTimestamp === undefined &&
+        isNeededBy(declaration, { kind: kind.name, name: managedObjectName(kind.name, resource) ?? '' }),
+    );
   }
 
   /** Returns the other resources that declare the same cluster object and are not being deleted. */

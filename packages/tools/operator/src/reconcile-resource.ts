@@ -24,6 +24,8 @@ export interface ReconcileOptions extends CertificateOptions {
   readonly signal: AbortSignal;
   /** Returns the other resources that declare the same cluster object and are not being deleted. */
   readonly duplicatesOf: (kind: Kind, resource: Resource) => readonly Resource[];
+  /** Whether a resource that declares one of the object's topics, subjects or groups has not been reconciled yet. */
+  readonly awaitsOthers: (declaration: Declaration) => boolean;
   /** The passwords that this process has set, by user. Detects changes when the listener cannot verify a password. */
   readonly passwords: Map<string, string>;
 }
@@ -31,7 +33,7 @@ export interface ReconcileOptions extends CertificateOptions {
 export interface Reconciled {
   readonly readiness: Readiness | undefined;
   readonly changes: readonly string[];
-  /** The resource changed during reconciliation and must be reconciled again soon. */
+  /** The resource must be reconciled again soon, because it has changed or waits for another one. */
   readonly isStale?: true;
 }
 
@@ -103,6 +105,8 @@ export async function reconcileResource(
       const removed = await remove({ ...declaration, name: made }, options);
       if (removed.readiness !== undefined) return await writeStatus(removed);
     }
+    // A service or subscription would create its topics with default settings.
+    if (made === undefined && options.awaitsOthers(declaration)) return { ...UNCHANGED, isStale: true };
     // Record the name before creating anything, so that it is known what to delete.
     if (made === undefined || isOther)
       await api.send('PATCH', `${path}/status`, { body: { status: { name: declaration.name } } });
@@ -173,6 +177,7 @@ function sourcesOf(resource: Resource, options: ReconcileOptions): Sources {
     Promise.reject(new Error('the operator cannot read files or environment variables; use a Secret'));
   return {
     file: unseen,
+    protoFiles: unseen,
     variable: unseen,
     async secret(name, key) {
       const path = `/api/v1/namespaces/${namespace}/secrets/${name}`;

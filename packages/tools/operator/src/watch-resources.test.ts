@@ -90,3 +90,22 @@ test.each([
   const min = [800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000];
   expect(pauses.map((ms, index) => Math.floor(ms / (min[index] ?? 0)))).toEqual(min.map(() => 1));
 });
+
+test.each([
+  [404, 1],
+  [500, 0],
+])('only a kind without a definition counts as listed after status %i', async (status, times) => {
+  const stop = new AbortController();
+  let listed = 0;
+  const options = {
+    api: { send: () => Promise.reject(new KubernetesError(status, 'failed')) } as unknown as KubernetesApi,
+    path: '/x',
+    logger: silentLogger,
+    clock: { monotonic: () => 0 },
+    onListed: () => void listed++,
+    onChange: () => undefined,
+    onDeleted: () => undefined,
+  };
+  await followResources(options, stop.signal, async () => stop.abort());
+  expect(listed).toBe(times);
+});

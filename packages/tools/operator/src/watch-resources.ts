@@ -59,10 +59,13 @@ export async function followResources(
       }
     } catch (error) {
       if (signal.aborted) return;
+      // The definition of a newer kind may not be installed. It has no resources then, and must not block other kinds.
+      if (error instanceof KubernetesError && error.status === 404) options.onListed();
       const isForgotten = error instanceof KubernetesError && error.status === 410;
       if (isForgotten) logger.debug('Restarting the watch from a new list', { path });
       else {
-        const action = 'check the API server and the permissions of the service account';
+        const action =
+          'check the API server, the custom resource definitions and the permissions of the service account';
         logger.warn('Failed to watch resources', { action, path, error: String(error) });
       }
       await backOff();

@@ -47,3 +47,19 @@ test('a request replaces the previous one of its series, and fences a late copy 
   expect(await sendNumbered(0, 'a', 'other')).toBe(2);
   await expect(sendNumbered(32_768, 'a')).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
 });
+
+test.each([
+  ['barnabas.call.id', undefined],
+  ['other', 'INVALID_REQUEST'],
+])('only the retry of a call may renew its metadata: %s', async (key, expected) => {
+  const sendWith = async (metadata: string) => {
+    const headers = [key, 'barnabas.metadata.a'].map((name) => ({
+      key: name,
+      value: Buffer.from(name === key ? 'id' : metadata),
+    }));
+    const payload = { $case: 'records' as const, records: { records: [v1.Record.create({ headers })] } };
+    const request = produceRequest([{ ...recordsEntry('orders', []), payload }]);
+    return errorCodeOf((await broker.log.produce({ ...request, requestId: 'one' })).results[0]?.error);
+  };
+  expect([await sendWith('first'), await sendWith('second')]).toEqual([undefined, expected]);
+});

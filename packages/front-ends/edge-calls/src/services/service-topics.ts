@@ -1,7 +1,7 @@
 /** The three topics of a registered service: its calls, their dead letters and their replies. */
 import { isSystemTopic } from '@barnabas/edge/local-server';
 import type { MetadataImage } from '@barnabas/edge/local-server';
-import { errorFromProto, replyTopicOf, v1 } from '@barnabas/protocol';
+import { errorFromProto, REPLY_TOPIC_CONFIGS, replyTopicOf, v1 } from '@barnabas/protocol';
 import { topicNameProblem } from '@barnabas/protocol/topic-name';
 import type { Channel } from '@barnabas/rpc';
 import type { Definitions } from '../definitions/definitions.js';
@@ -9,8 +9,6 @@ import { deadLetterTopicOf } from '../push/owner-rights.js';
 import { cannotRegister } from './service-plan.js';
 
 const KEY_INDEX = 'key.index.enable';
-/** Idempotency keys are looked up in the reply topic, whose records have no schema ids. */
-const REPLY_CONFIGS = { [KEY_INDEX]: 'true', 'key.schema.validation': 'none', 'value.schema.validation': 'none' };
 
 const topicsOf = (topic: string): readonly string[] => [topic, deadLetterTopicOf(topic), replyTopicOf(topic)];
 
@@ -45,13 +43,17 @@ export async function createTopics(
     // A cluster's default of compaction would discard calls with the same key.
     { name: topic, partitions: partitions === 0 ? undefined : partitions, configs: { 'cleanup.policy': 'delete' } },
     { name: deadLetterTopicOf(topic), configs: { 'cleanup.policy': 'delete' } },
-    { name: replies, partitions: 1, configs: { 'cleanup.policy': 'delete', ...REPLY_CONFIGS } },
+    { name: replies, partitions: 1, configs: { 'cleanup.policy': 'delete', ...REPLY_TOPIC_CONFIGS } },
   ].filter(({ name }) => image.topics.named(name) === undefined);
   const results: { readonly error?: v1.Error | undefined }[] = [];
   if (topics.length > 0)
     results.push(...(await admin.createTopics(v1.CreateTopicsRequest.create({ topics, validateOnly }))).results);
   if (image.topics.named(replies) !== undefined && image.configs.topics.get(replies)?.get(KEY_INDEX) !== 'true') {
-    const ops = Object.entries(REPLY_CONFIGS).map(([key, value]) => ({ key, value, type: v1.AlterConfigOpType.SET }));
+    const ops = Object.entries(REPLY_TOPIC_CONFIGS).map(([key, value]) => ({
+      key,
+      value,
+      type: v1.AlterConfigOpType.SET,
+    }));
     const resources = [{ resource: { type: v1.ConfigResourceType.TOPIC, name: replies }, ops }];
     results.push(...(await admin.incrementalAlterConfigs({ resources, validateOnly })).results);
   }

@@ -24,6 +24,7 @@ import {
   FIRST_CONTENT_SEQUENCE,
   FIRST_REQUEST_PRODUCER_ID,
   METADATA_HEADER_PREFIX,
+  REQUEST_HEADERS,
   crc32c,
   errorFromProto,
   errorToProto,
@@ -237,9 +238,11 @@ function* checksumOf(records: readonly v1.Record[]): Steps<number> {
   yield* visitInSteps(records, ({ key, value, headers }) => {
     add(key);
     add(value);
+    // Other records keep the checksum of 0.3.0, so that a retry across an upgrade still matches.
+    const isCall = headers.some((header) => header.key === REQUEST_HEADERS.callId);
     for (const header of headers) {
       if (header.key === 'traceparent' || header.key === 'tracestate') continue;
-      if (header.key.startsWith(METADATA_HEADER_PREFIX)) continue;
+      if (isCall && header.key.startsWith(METADATA_HEADER_PREFIX)) continue;
       add(Buffer.from(header.key));
       add(header.value);
     }

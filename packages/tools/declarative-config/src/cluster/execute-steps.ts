@@ -45,6 +45,16 @@ async function doStep({ client, connectors }: Target, step: Step): Promise<void>
       return connectors.setState?.(step.connector, step.state);
     case 'deleteConnector':
       return connectors.delete(step.connector);
+    case 'putSubscription':
+      await admin.calls().putSubscription(step.subscription, { signingSecret: step.signingSecret });
+      return;
+    case 'deleteSubscription':
+      return admin.calls().deleteSubscription(step.name);
+    case 'registerService':
+      await admin.calls().registerService(step.service, { signingSecret: step.signingSecret });
+      return;
+    case 'unregisterService':
+      return admin.calls().unregisterService(step.name);
     case 'runSql':
       for await (const _row of client.sql(step.sql));
   }

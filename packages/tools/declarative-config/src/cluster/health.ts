@@ -1,5 +1,5 @@
 /** Queries the cluster for the health of declared objects. See core/health.ts. */
-import { HEALTHY, connectorHealth, mirrorHealth, topicHealth } from '../core/index.js';
+import { HEALTHY, connectorHealth, mirrorHealth, pushHealth, topicHealth } from '../core/index.js';
 import type { KindName, Health } from '../core/index.js';
 import { unlessMissing } from './current-state.js';
 import type { Target } from './target.js';
@@ -32,6 +32,12 @@ export async function fetchHealth(
     case 'Group': {
       const lag = await groupLag(target, name);
       return lag === undefined ? HEALTHY : { statusFields: { lag } };
+    }
+    case 'RegisteredService':
+    case 'PushSubscription': {
+      const all = await admin.calls().listSubscriptions();
+      const push = all.find((one) => (kind === 'PushSubscription' ? one.name : one.service) === name);
+      return push === undefined ? HEALTHY : pushHealth(push);
     }
     default:
       return HEALTHY;

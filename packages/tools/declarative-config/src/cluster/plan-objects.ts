@@ -7,8 +7,12 @@ import {
   planMirror,
   planSchema,
   planSchemaRemoval,
+  planService,
+  planServiceRemoval,
   planSqlRemoval,
   planSqlStatement,
+  planSubscription,
+  planSubscriptionRemoval,
   planTenant,
   planTenantRemoval,
   planTopic,
@@ -27,11 +31,14 @@ import type {
   MirrorSpec,
   Plan,
   SchemaSpec,
+  ServiceSpec,
   SqlStatementSpec,
+  SubscriptionSpec,
   TenantSpec,
   TopicSpec,
   UserSpec,
 } from '../core/index.js';
+import { findService, findSubscription, serviceState, subscriptionState, withServiceKeys } from './call-state.js';
 import {
   groupState,
   mirrorState,
@@ -56,7 +63,8 @@ export async function planFor(
   switch (kind) {
     case 'Topic': {
       const desiredSpec = spec as TopicSpec;
-      return planTopic(name, desiredSpec, await topicState(client, name, desiredSpec));
+      const state = await topicState(client, name, desiredSpec);
+      return planTopic(name, desiredSpec, await withServiceKeys(client, name, state));
     }
     case 'User': {
       const desiredSpec = spec as UserSpec;
@@ -83,6 +91,12 @@ export async function planFor(
       return planConnector(name, spec as ConnectorSpec, await connectorState(connectors, name));
     case 'SqlStatement':
       return planSqlStatement(name, spec as SqlStatementSpec, await sqlState(client, name));
+    case 'RegisteredService':
+      return planService(name, spec as ServiceSpec, await serviceState(client, name, spec as ServiceSpec));
+    case 'PushSubscription': {
+      const desiredSpec = spec as SubscriptionSpec;
+      return planSubscription(name, desiredSpec, await subscriptionState(client, name, desiredSpec));
+    }
   }
 }
 
@@ -120,5 +134,9 @@ export async function planRemoval(
       return planConnectorRemoval(name, await connectors.get(name));
     case 'SqlStatement':
       return planSqlRemoval(name, await sqlState(client, name));
+    case 'RegisteredService':
+      return planServiceRemoval(name, await findService(client, name));
+    case 'PushSubscription':
+      return planSubscriptionRemoval(name, await findSubscription(client, name));
   }
 }

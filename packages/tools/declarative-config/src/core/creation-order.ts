@@ -1,4 +1,5 @@
 /** The creation order of declared objects: by kind, with schemas and statements after their dependencies. */
+import { replyTopicOf } from '@barnabas/protocol';
 import { KINDS } from './kinds.js';
 import type { Declaration, KindName } from './kinds.js';
 import type { SchemaSpec } from './schema.js';
@@ -43,4 +44,14 @@ function afterDependencies<D extends Declaration>(
   };
   for (const object of objects) visit(object);
   return [...ordered];
+}
+
+/** Whether a declared service or subscription needs this topic, subject or group. */
+export function isNeededBy(user: Declaration, { kind, name }: Pick<Declaration, 'kind' | 'name'>): boolean {
+  if (user.kind !== 'RegisteredService' && user.kind !== 'PushSubscription') return false;
+  const { topic = user.name } = user.spec as { readonly topic?: string };
+  if (kind === 'Topic') return [topic, `${topic}.dead`, replyTopicOf(topic)].includes(name);
+  if (kind === 'Group') return name === (user.kind === 'PushSubscription' ? user.name : topic);
+  if (kind !== 'Schema' || user.kind !== 'RegisteredService') return false;
+  return [`${topic}-value`, `${topic}.dead-value`].includes(name) || name.startsWith(`${topic}-import:`);
 }

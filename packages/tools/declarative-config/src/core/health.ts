@@ -94,6 +94,16 @@ export function mirrorHealth({ coordinatorId, sourceClusterId, problems }: Mirro
   return { statusFields, problem: { reason: 'Starting', message: 'the source cluster has not responded yet' } };
 }
 
+const PUSH_REASONS: Readonly<Record<string, string>> = { TARGET_DOWN: 'TargetDown', FAILED: 'DeliveryFailed' };
+
+/** Takes the state of a push subscription on one gateway. */
+export function pushHealth({ state, problem }: { readonly state: string; readonly problem: string }): Health {
+  if (state === 'RUNNING') return HEALTHY;
+  if (state === 'STANDBY') return { ...HEALTHY, note: 'nothing is delivered until the mirror is promoted' };
+  const message = problem.slice(0, MAX_TRACE_LENGTH) || 'the gateway has not started the delivery yet';
+  return { ...HEALTHY, problem: { reason: PUSH_REASONS[state] ?? 'Starting', message } };
+}
+
 export interface TopicRun {
   readonly topicId: string;
   readonly partitions: readonly { readonly partition: number; readonly leader: number }[];

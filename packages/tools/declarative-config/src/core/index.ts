@@ -3,6 +3,7 @@ export * from './certificate-user.js';
 export * from './check-fields.js';
 export * from './client-quota.js';
 export * from './connector.js';
+export * from './durable-calls.js';
 export type * from './fields.js';
 export * from './group.js';
 export * from './kinds.js';

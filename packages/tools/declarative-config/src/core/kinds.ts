@@ -5,6 +5,7 @@ import { OPERATIONS } from '@barnabas/metadata/acls';
 import { certifiedName, checkCertified, isCertified } from './certificate-user.js';
 import { checkField } from './check-fields.js';
 import type { FieldProblem } from './check-fields.js';
+import { serviceFields, subscriptionFields } from './durable-calls.js';
 import { settings } from './fields.js';
 import { shareGroupConfig } from './group.js';
 import { quotaNameOf } from './client-quota.js';
@@ -274,6 +275,13 @@ const TABLE = {
     columns: [],
     doc: 'A mirror link to another cluster. It can be deleted once its topics are promoted or deleted.',
   },
+  RegisteredService: {
+    plural: 'registeredservices',
+    spec: serviceFields,
+    deletionPolicy: 'Delete',
+    columns: ['topic'],
+    doc: 'A gRPC service whose calls gateways store and deliver. Deleting it keeps its topics and subjects.',
+  },
   Connector: {
     plural: 'connectors',
     spec: connector,
@@ -287,6 +295,13 @@ const TABLE = {
     deletionPolicy: 'Delete',
     columns: [],
     doc: 'A SQL stream or table, or a query that inserts into a stream. Deleting it keeps the topic.',
+  },
+  PushSubscription: {
+    plural: 'pushsubscriptions',
+    spec: subscriptionFields,
+    deletionPolicy: 'Delete',
+    columns: ['topic'],
+    doc: "Delivers a queue's records to an HTTP URL or a gRPC method. Deleting it keeps the topic and the share group.",
   },
 } as const satisfies Readonly<Record<string, Omit<Kind, 'name'>>>;
 

@@ -1,5 +1,13 @@
 /** A plan: the steps that take a cluster from its current state to the declared state, or the reason there are none. */
-import type { AlterConfigOp, ConfigResource, NewSchema, NewTopic, ShareGroupConfig } from '@barnabas/client';
+import type {
+  AlterConfigOp,
+  ConfigResource,
+  NewPushSubscription,
+  NewSchema,
+  NewService,
+  NewTopic,
+  ShareGroupConfig,
+} from '@barnabas/client';
 import type { PartitionReplicas } from '@barnabas/metadata/placement';
 
 export type InitialState = 'RUNNING' | 'PAUSED' | 'STOPPED';
@@ -32,6 +40,13 @@ export type Step = { readonly change: string } & (
     }
   | { readonly do: 'setConnectorState'; readonly connector: string; readonly state: InitialState }
   | { readonly do: 'deleteConnector'; readonly connector: string }
+  | {
+      readonly do: 'putSubscription';
+      readonly subscription: NewPushSubscription;
+      readonly signingSecret: string | undefined;
+    }
+  | { readonly do: 'registerService'; readonly service: NewService; readonly signingSecret: string | undefined }
+  | { readonly do: 'deleteSubscription' | 'unregisterService'; readonly name: string }
   | { readonly do: 'runSql'; readonly sql: string }
 );
 

@@ -24,6 +24,8 @@ export interface TopicState {
   /** The topic's configuration overrides. */
   readonly config: Texts;
   readonly isInternal: boolean;
+  /** Overrides that another object manages. They are kept unless they are declared. */
+  readonly preservedKeys?: readonly string[];
   /** Undefined if this was not looked up. */
   readonly hasRecords?: boolean;
 }
@@ -58,7 +60,11 @@ export function planTopic(name: string, spec: TopicSpec, state: TopicState | und
       ? []
       : settingsStep(
           { type: 'topic', name },
-          { wanted: config, actual: state.config, preserved: REASSIGNMENT_THROTTLE_KEYS },
+          {
+            wanted: config,
+            actual: state.config,
+            preserved: [...REASSIGNMENT_THROTTLE_KEYS, ...(state.preservedKeys ?? [])],
+          },
         );
   const blockers = blockersOf(spec, state);
   const moved = blockers.length > 0 || replicationFactor === undefined ? [] : moves(name, replicationFactor, state);

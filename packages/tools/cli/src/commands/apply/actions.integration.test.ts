@@ -27,6 +27,7 @@ beforeAll(async () => {
       'barnabas.sasl.plain.users': 'admin:a',
       'authorizer.class.name': 'StandardAuthorizer',
       'super.users': 'User:admin',
+      'push.allowed.destinations': '127.0.0.1',
     },
   });
   writeFileSync(admin, profileOf('admin', 'a'));
@@ -287,4 +288,22 @@ test('apply --prune deletes nothing if no documents are given', async () => {
   const { code, err } = await barnabas(['apply', '-f', empty, '--prune']);
   expect(err).toContain('no documents found. Barnabas documents have "apiVersion: barnabas.internal/v1"');
   expect(code).toBe(1);
+});
+
+test("a tenant's documents cannot push a topic that it may not read", async () => {
+  const setup = documents('team', {
+    'all.yaml': [
+      document('Topic', 'payroll', {}),
+      document('User', 'red', { password: { env: 'PASSWORD' } }),
+      document('Tenant', 'red', { prefix: 'red.', users: ['red'] }),
+    ].join(''),
+    'red.properties': profileOf('red', 'r'),
+  });
+  const environment = { PASSWORD: 'r' };
+  expect(await barnabas(['apply', '-f', setup, '--owner', 'team'], { environment })).toMatchObject({ code: 0 });
+  const spec = { topic: 'payroll', target: { url: `http://${node.bootstrap}/` } };
+  const files = documents('theft', { 'all.yaml': document('PushSubscription', 'red.copy', spec) });
+  const { code, err } = await run(['apply', '-f', files, '--profile', path.join(setup, 'red.properties')]);
+  expect([code, err]).toEqual([1, expect.stringMatching(/red\.copy: .*READ.*payroll/i)]);
+  expect((await barnabas(['subscriptions', 'list', '--json'])).out).toBe('[]\n');
 });

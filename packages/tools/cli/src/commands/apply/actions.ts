@@ -5,6 +5,7 @@ import type { Action, CommandContext } from '../../context/command-context.js';
 import { connectorsAt } from './connect-target.js';
 import { readFiles, sourcesOf } from './document-files.js';
 import { CliError, EXIT_FAILED } from '../../terminal/errors.js';
+import { printable } from '../../terminal/printable.js';
 import { needsConfirmation } from '../../context/confirm.js';
 import type { ConfirmFlags } from '../../context/confirm.js';
 import { confirmRecordLoss } from '../../retention/retention-loss.js';
@@ -91,7 +92,7 @@ function show({ output, note }: CommandContext, outcome: Outcome, dryRun: boolea
   const title = `${kind} ${name}`;
   const label = where === undefined ? title : `${where}: ${title}`;
   // Errors from Connect workers can span several lines.
-  for (const error of errors) note(`${label}: ${error.trim().replaceAll(/\s*\n\s*/g, '; ')}`);
+  for (const error of errors) note(printable(`${label}: ${error.trim().replaceAll(/\s*\n\s*/g, '; ')}`));
   for (const text of notes) note(`${label}: ${text}`);
   const details = result === 'deleted' ? '' : changes.join('; ');
   if (dryRun && isChange(outcome))

@@ -74,6 +74,13 @@ export function sourcesOf(
       const file = path.resolve(path.dirname(document), name);
       return (await readText(context, file, { what: 'the file', make: 'Paths are relative to the document.' })).text;
     },
+    async protoFiles(service, file, directories) {
+      const resolve = (name: string): string => path.resolve(path.dirname(document), name);
+      const { readServiceFiles } = await import('../../input/proto-files.js');
+      const search = { files: [resolve(file)], protoPaths: directories?.map(resolve), pathOption: 'spec.protoPaths' };
+      const { name, files } = await readServiceFiles(context, { ...search, service });
+      return name === service ? files : rejectWith(`the service's full name is ${name}; use it as the name`);
+    },
     variable(name) {
       const value = context.terminal.environment[name];
       return value === undefined ? rejectWith(`environment variable ${name} is not set`) : Promise.resolve(value);
@@ -82,7 +89,9 @@ export function sourcesOf(
       const value = secrets.get(name)?.get(key);
       const problem = secrets.has(name) ? `Secret ${name} has no key ${key}` : `there is no Secret ${name}`;
       return value === undefined
-        ? rejectWith(`${problem} among the documents; add it with another -f, or use password.env or password.file`)
+        ? rejectWith(
+            `${problem} among the documents; add it with another -f, or use env or file instead of secretKeyRef`,
+          )
         : Promise.resolve(value);
     },
     generatedPassword: () => Promise.resolve(undefined),

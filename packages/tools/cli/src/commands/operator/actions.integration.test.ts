@@ -133,3 +133,26 @@ test('the status of a topic resource shows the topic id', async () => {
   ) as readonly { readonly topicId: string }[];
   expect(kubernetes.get(`${API}/topics/orders`)?.status).toMatchObject({ topicId: topic?.topicId });
 });
+
+test('a subscription is ready while it runs, and is deleted with its resource', async () => {
+  const target = { url: `http://127.0.0.1:${(workers.address() as AddressInfo).port}/hook` };
+  const signingSecret = { secretKeyRef: { name: 'hooks' } };
+  const spec = { topic: 'orders', target, signingSecret };
+  kubernetes.create(`${API}/pushsubscriptions`, { metadata: { name: 'hooks' }, spec });
+  await until(() => conditionOf('pushsubscriptions/hooks')?.message === 'Secret hooks does not exist');
+  const data = { signingSecret: btoa(`whsec_${btoa('x'.repeat(24))}`) };
+  kubernetes.create('/api/v1/namespaces/a/secrets', { metadata: { name: 'hooks' }, data });
+  await becomes('pushsubscriptions/hooks', 'AsDeclared');
+  kubernetes.delete(`${API}/pushsubscriptions/hooks`);
+  await until(() => kubernetes.get(`${API}/pushsubscriptions/hooks`) === undefined);
+  expect((await run(['subscriptions', 'list', '--json', '--bootstrap', node.bootstrap ?? ''])).out).toBe('[]\n');
+});
+
+test('a service waits for the resource that declares its topic', async () => {
+  const files = [{ path: 's.proto', text: 'syntax = "proto3"; message M {} service S { rpc Call(M) returns (M); }' }];
+  const spec = { name: 'S', files, topic: 'calls', partitions: 4 };
+  kubernetes.create(`${API}/topics`, { metadata: { name: 'calls' }, spec: { partitions: 1 } });
+  kubernetes.create(`${API}/registeredservices`, { metadata: { name: 's' }, spec });
+  await becomes('registeredservices/s', 'AsDeclared');
+  expect(conditionOf('topics/calls')).toMatchObject({ reason: 'AsDeclared' });
+});

@@ -112,3 +112,42 @@ test('a subscription is created once, altered, and shows its dead letters', asyn
   await barnabas(['subscriptions', 'delete', 'emails']);
   expect(await json('subscriptions', 'list')).toEqual([]);
 }, 30_000);
+
+const document = (kind: string, name: string, spec: object): string =>
+  `---\n${JSON.stringify({ apiVersion: 'barnabas.internal/v1', kind, metadata: { name }, spec })}\n`;
+
+test('services and subscriptions are declared beside their topics and groups, and pruned without them', async () => {
+  write('c/vendor/money/money.proto', MONEY);
+  write('c/orders.proto', protoOf('c'));
+  const service = { file: 'orders.proto', protoPaths: ['vendor'], topic: 'calls', target: { url: target } };
+  const declared = [
+    document('RegisteredService', 'c.Orders', { ...service, keyField: 'customer' }),
+    document('PushSubscription', 'mail', { target: { url: `${url}?token=t` }, signingSecret: { env: 'SECRET' } }),
+  ];
+  const parts = [
+    document('Topic', 'calls', { partitions: 2 }),
+    document('Topic', 'calls.replies', { config: { 'retention.ms': 3_600_000 } }),
+    document('Topic', 'mail', { partitions: 1 }),
+    document('Group', 'calls', { config: { 'share.delivery.count.limit': 3 } }),
+  ];
+  const apply = async (documents: readonly string[], secret = SECRET, ...more: string[]) => {
+    const argv = ['apply', '--prune', '-f', write('c/all.yaml', documents.join('')), ...more];
+    const { code, out, err } = await barnabas(argv, { environment: { SECRET: secret } });
+    expect({ code, err }).toMatchObject({ code: 0 });
+    expect(out + err).not.toMatch(/whsec_|token/);
+    return out;
+  };
+  const all = [...declared, ...parts];
+  expect(await apply(all, SECRET, '--dry-run')).toContain('dry run: 6 created');
+  expect(await apply(all)).toContain('\n6 created');
+  await until(async () => !(await barnabas(['subscriptions', 'list'])).out.includes('STARTING'));
+  expect(await apply(all)).toContain('nothing changed: 6 unchanged');
+
+  write('c/orders.proto', protoOf('c', undefined, 'message Added {}'));
+  const rotated = `whsec_${Buffer.alloc(24, 8).toString('base64')}`;
+  expect(await apply(all, rotated)).toContain('2 changed, 4 unchanged');
+  expect(await apply(declared, rotated)).toContain('1 deleted, 5 unchanged');
+  expect(await apply(parts.slice(0, 3))).toContain('2 deleted, 3 unchanged');
+  expect([await json('services', 'list'), await json('subscriptions', 'list')]).toEqual([[], []]);
+  expect((await barnabas(['topics', 'list'])).out).toContain('calls.dead');
+}, 30_000);
