@@ -103,8 +103,8 @@ export async function runOutage({ dataDir, outageMs, isShort }: OutageOptions): 
       await cluster.startAll();
     }
     await outage;
+    await waitFor('one-way calls to accumulate', async () => (await depthOf(client)) > 4 * completed.size);
     const depth = await depthOf(client);
-    if (depth <= completed.size) problems.push('one-way calls were not acknowledged during the outage');
     const { coordinatorId } = await groupOf(client);
     if (!(await leadersOf(SERVICE)).includes(coordinatorId)) problems.push('the coordinator leads no partition');
     await until(

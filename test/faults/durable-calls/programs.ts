@@ -5,7 +5,6 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
-import { hashOf } from '../../support/examples.js';
 import { repository } from '../../support/node-process.js';
 import { requireTools } from '../../support/tools.js';
 
@@ -15,11 +14,16 @@ export type Command = readonly [string, ...string[]];
 const EXAMPLE = path.join(repository, 'examples', 'durable-calls');
 export const PROTO = path.join(EXAMPLE, 'orders.proto');
 
+const contentsOf = (source: string): unknown =>
+  fs.statSync(source).isDirectory()
+    ? fs.readdirSync(source).map((name) => [name, contentsOf(path.join(source, name))])
+    : fs.readFileSync(source, 'utf8');
+
 /** Copies the sources to a folder, and runs the commands there unless the same build has succeeded before. */
 function build(name: string, sources: readonly string[], commands: readonly Command[]): string {
   const folder = path.join(repository, '.cache', 'durable-calls', name);
   const stamp = path.join(folder, '.inputs');
-  const inputs = JSON.stringify([hashOf(sources), commands]);
+  const inputs = JSON.stringify([sources.map(contentsOf), commands]);
   if (fs.existsSync(stamp) && fs.readFileSync(stamp, 'utf8') === inputs) return folder;
   fs.rmSync(folder, { recursive: true, force: true });
   fs.mkdirSync(folder, { recursive: true });
