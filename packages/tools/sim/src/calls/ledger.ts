@@ -17,6 +17,7 @@ import { present } from '@barnabas/common';
 import type { Facts } from '@barnabas/common';
 import type { TargetRequest, TargetResponse } from '@barnabas/edge-calls/parts';
 import { decodeRecords, readBatchHeader, replyTopicOf, REQUEST_HEADERS } from '@barnabas/protocol';
+import type { Call as Stream } from '../cluster/network/call.js';
 import type { PartitionTruth } from '../cluster/truth/partition-truth.js';
 import type { ShadowBatch } from '../cluster/truth/replica-log.js';
 import type { Simulation } from '../kernel/simulation.js';
@@ -33,8 +34,8 @@ export interface Call extends Order {
 
 interface CallHistory extends Call {
   readonly beganAt: number;
-  /** The share streams that had been opened when it began. */
-  readonly streams: number;
+  /** The share streams that their coordinators had closed when it began. */
+  readonly closedStreams: readonly Stream[];
   /** The texts of the target's responses. */
   readonly responses: Set<string>;
   readonly records: RecordHistory[];
@@ -74,20 +75,21 @@ export class Ledger {
   readonly #callsByDeliveryId = new Map<string, string>();
   /** By correlation id. */
   readonly #repliedMs = new Map<string, number>();
-  #streams = 0;
+  readonly #streams: Stream[] = [];
 
   constructor(
     private readonly sim: Simulation,
     private readonly isCalm: boolean,
   ) {}
 
-  /** The end of a stream costs each of its records an attempt, and is followed by a new stream. */
-  streamOpened(): void {
-    this.#streams += 1;
+  /** The end of a stream costs each of its records an attempt. */
+  streamOpened(stream: Stream): void {
+    this.#streams.push(stream);
   }
 
   began(call: Call): void {
-    const history = { beganAt: this.#event, streams: this.#streams, deadlineMs: 0 };
+    const closedStreams = this.#streams.filter(({ server }) => server?.isClosed === true);
+    const history = { beganAt: this.#event, closedStreams, deadlineMs: 0 };
     this.#calls.set(call.id, { ...call, ...history, responses: new Set(), records: [] });
   }
 
@@ -198,8 +200,9 @@ export class Ledger {
   #abandoned({ call, record }: Delivery, reason: string | undefined): void {
     const { failures, outages, rejectedAt, stored } = record;
     record.isDead = true;
+    const ended = this.#streams.filter(({ client, server }) => client.isClosed || server?.isClosed === true);
     // An outage can cost one attempt: that of a delivery which fails just before the target responds to a probe.
-    const attempts = failures + outages.size + this.#streams - call.streams;
+    const attempts = failures + outages.size + ended.length - call.closedStreams.length;
     if (rejectedAt !== undefined) this.sim.counters.count('dead letters with a final status');
     else if (call.method === 'quote' && (stored?.expiresAtMs ?? Infinity) <= this.#nowMs)
       this.sim.counters.count('dead letters that expired');

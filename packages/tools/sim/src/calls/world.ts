@@ -4,6 +4,7 @@ import type { Channel } from '@barnabas/rpc';
 import type { ClientProcess } from '../cluster/clients/client-process.js';
 import { Cluster } from '../cluster/cluster.js';
 import type { ClusterObserver } from '../cluster/cluster.js';
+import type { Call } from '../cluster/network/call.js';
 import type { RoleNode } from '../cluster/nodes/role-node.js';
 import { CallGateway } from './gateway-node.js';
 import type { CallBug } from './injected-bugs.js';
@@ -27,9 +28,9 @@ export class CallsWorld extends Cluster {
     this.ledger = new Ledger(this, isCalm(seed));
     this.server = new TargetServer(this, this.ledger);
     observer.committed = (partition, batch) => this.runCheck(() => this.ledger.committed(partition, batch));
-    observer.onReceive = ({ method, isRequest, message }) => {
+    observer.onReceive = ({ method, isRequest, message, call }) => {
       if (method !== 'ShareConsume' || isRequest) return;
-      if ((message as v1.ShareConsumeResponse).response?.$case === 'started') this.ledger.streamOpened();
+      if ((message as v1.ShareConsumeResponse).response?.$case === 'started') this.ledger.streamOpened(call as Call);
     };
     this.gateways = Array.from({ length: this.rng.between(2, 3) }, (_, index) => new CallGateway(index + 1, this));
     for (const gateway of this.gateways) gateway.start();

@@ -42,9 +42,14 @@ abstract class SimulatedEnd extends StreamEnd<unknown, unknown> {
     return this.parts.out.bytes;
   }
 
+  /** Whether this end sends nothing more. */
+  get isClosed(): boolean {
+    return this.over || this.#hasEnded || this.parts.scope.isOver;
+  }
+
   write(message: unknown): boolean {
-    const { scope, out, outType } = this.parts;
-    if (this.over || this.#hasEnded || scope.isOver) return true;
+    const { out, outType } = this.parts;
+    if (this.isClosed) return true;
     return out.push({ kind: 'message', bytes: outType.encode(message).finish() });
   }
 
