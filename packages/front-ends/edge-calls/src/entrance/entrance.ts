@@ -104,6 +104,7 @@ export class Entrance implements DynamicServices {
 
   async call(request: RawRequest, context: CallContext): Promise<RawResponse> {
     const [name, methodName] = namesOf(context.method);
+    const arrivedMs = this.parts.environment.clock.now();
     let service = this.catalog.loaded(name);
     try {
       service ??= await this.catalog.find(name, methodName);
@@ -122,7 +123,7 @@ export class Entrance implements DynamicServices {
       if (method.oneWay) {
         await (call.identity === undefined ? this.#write(call) : this.#writeOnce(call));
         response = STORED;
-      } else response = responseOf(await this.#request(call, name, method));
+      } else response = responseOf(await this.#request(call, name, method, arrivedMs));
     } catch (error) {
       if (!(error instanceof BarnabasError)) throw error;
       const hasTimedOut = error.errorName === 'REQUEST_TIMED_OUT';
@@ -225,12 +226,15 @@ export class Entrance implements DynamicServices {
   }
 
   /** Stores the call, and returns its reply. */
-  async #request(call: Call, service: string, { outlivesCaller }: MethodPlan): Promise<ConsumerRecord> {
+  async #request(
+    call: Call,
+    service: string,
+    { outlivesCaller }: MethodPlan,
+    arrivedMs: number,
+  ): Promise<ConsumerRecord> {
     const { timeoutMs, signal } = call.context;
     const topic = replyTopicOf(call.topic);
-    const { environment } = this.parts;
-    const expiresAtMs =
-      outlivesCaller || timeoutMs === undefined ? undefined : Math.ceil(environment.clock.now() + timeoutMs);
+    const expiresAtMs = outlivesCaller || timeoutMs === undefined ? undefined : Math.ceil(arrivedMs + timeoutMs);
     signal.throwIfAborted();
     const release = this.#waiting.admit(service, call.record.value?.length ?? 0);
     let expected: ExpectedReply | undefined;
