@@ -15,6 +15,7 @@ import { REQUEST_HEADERS, v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
 import { redrive as redriveByAppending } from '../../packages/libraries/client/src/admin/share-redrive.js';
 import { RecordedStream } from '../../services/broker/src/test-kit/requests.js';
+import { readLog } from '../support/read-log.js';
 import { startTestNode } from '../support/test-node.js';
 import { until } from '../support/until.js';
 
@@ -220,6 +221,11 @@ describe('dead letters', () => {
       expect([await redrive(), await append(), await groups.redrive('old')]).toEqual([1, 0, 0]);
     }
     expect(await endOf('old')).toBe(3);
+    // A plain consumer forwards all three records. Another group skips the two copies only in their own topic.
+    await create('forwarded');
+    for (const { headers } of await readLog(client, 'old')) await send('forwarded', { value: 'a', headers });
+    expect((await work('forwarded', 3)).length).toBe(3);
+    expect((await work('old', 1, undefined, { groupId: 'observer' })).length).toBe(1);
   });
 });
 

@@ -1,6 +1,7 @@
 /** Which state headers apply to a record after it has left another queue. */
 import { v1 } from '@barnabas/protocol';
 import { withoutSpentState, withSpentMarker } from './delivery-headers.js';
+import { toWaiting } from './record-conversion.js';
 
 const EXPIRES = 'barnabas.expires.at.ms';
 const FAILURES = 'barnabas.reply.failures=1';
@@ -43,4 +44,12 @@ test.each([
   ],
 ])('%s', (_title, topic, headers, expected) => {
   expect(textsOf(withoutSpentState(recordOf(topic, headers)))).toEqual(expected);
+});
+
+test('the state of a rewritten record applies only in its own topic and in mirrors of it', () => {
+  const headers = textsOf(toWaiting(recordOf('a', ['x=1', EXPIRY]), { groupId: 'g', dueMs: 7, deliveries: 2 }));
+  const state = ['x=1', EXPIRY, 'barnabas.deliver.at.ms=7', 'barnabas.group.id=g', 'barnabas.delivery.count=2'];
+  expect(textsOf(withoutSpentState(recordOf('a', headers)))).toEqual(state);
+  expect(textsOf(withoutSpentState(recordOf('eu.a', headers), 'a'))).toEqual(state);
+  expect(textsOf(withoutSpentState(recordOf('paid-a', headers)))).toEqual(['x=1']);
 });

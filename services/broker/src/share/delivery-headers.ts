@@ -4,6 +4,9 @@
  *
  * Records therefore leave a share group with a marker that lists their state, and a group that reads a marked record
  * removes that state. A header that the worker has added is not listed, so it takes effect.
+ *
+ * A record that is appended to its own topic again is also visible to plain consumers, which may forward its headers.
+ * Its marker names that topic, and removes the state only in other topics.
  */
 import { DELIVER_AT_HEADER, REQUEST_HEADERS, replyTopicOf } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -16,6 +19,8 @@ export const GROUP_HEADER = 'barnabas.group.id';
 export const DELIVERIES_HEADER = 'barnabas.delivery.count';
 /** The marker: names and values, in the format of a URL's query. */
 const SPENT_HEADER = 'barnabas.spent';
+/** Begins a marker that does not apply in the topic that follows. */
+const EXCEPT = 'except=';
 /** The first of the headers that a dead letter adds. */
 export const ORIGINAL_TOPIC_HEADER = '__dlq.errors.topic';
 
@@ -50,9 +55,9 @@ export function wantsFailureReply(topic: string, headers: readonly v1.Header[]):
 const entryOf = ({ key, value }: v1.Header): string => `${key}=${encodeURIComponent(value?.toString('latin1') ?? '')}`;
 
 /** Adds the marker, if the record has any state. Call it on the result of `withoutSpentState`. */
-export function withSpentMarker(record: v1.ConsumedRecord): v1.ConsumedRecord {
+export function withSpentMarker(record: v1.ConsumedRecord, exceptInTopic?: string): v1.ConsumedRecord {
   const { headers } = record;
-  let marker = '';
+  let marker = exceptInTopic === undefined ? '' : EXCEPT + exceptInTopic;
   for (const header of headers) {
     // `acceptsFailure` has the same value in every request, so the correlation id stands for it.
     const listed =
@@ -65,8 +70,11 @@ export function withSpentMarker(record: v1.ConsumedRecord): v1.ConsumedRecord {
   return { ...record, headers: [...headers, { key: SPENT_HEADER, value: Buffer.from(marker) }] };
 }
 
-/** Removes the markers and the state that they list. Of other state headers with one name, only the last is kept. */
-export function withoutSpentState(record: v1.ConsumedRecord): v1.ConsumedRecord {
+/**
+ * Removes the markers and the state that they list. Of other state headers with one name, only the last is kept.
+ * `mirroredTopic` is the source's name, if the record's topic is or was a mirror.
+ */
+export function withoutSpentState(record: v1.ConsumedRecord, mirroredTopic?: string): v1.ConsumedRecord {
   const { headers } = record;
   let states = 0;
   let mayHaveSpent = false;
@@ -76,7 +84,8 @@ export function withoutSpentState(record: v1.ConsumedRecord): v1.ConsumedRecord 
   }
   if (states <= 1 && !mayHaveSpent) return record;
   const spent = new Map<string, number>();
-  for (const entry of spentEntries(record)) spent.set(entry, (spent.get(entry) ?? 0) + 1);
+  for (const entry of spentEntries(record, mirroredTopic ?? record.topic))
+    spent.set(entry, (spent.get(entry) ?? 0) + 1);
   const correlationId = headerIn(headers, REQUEST_HEADERS.correlationId);
   const isForwardedRequest = correlationId !== undefined && spent.has(entryOf(correlationId));
   const live = new Map<string, v1.Header>();
@@ -96,9 +105,14 @@ export function withoutSpentState(record: v1.ConsumedRecord): v1.ConsumedRecord 
   return { ...record, headers: headers.filter(isKept) };
 }
 
-function spentEntries({ topic, headers }: v1.ConsumedRecord): string[] {
+function spentEntries({ topic, headers }: v1.ConsumedRecord, mirroredTopic: string): string[] {
   const markers = headers.filter(({ key }) => key === SPENT_HEADER);
-  if (markers.length > 0) return markers.flatMap(({ value }) => value?.toString().split('&') ?? []);
+  if (markers.length > 0) {
+    return markers.flatMap(({ value }) => {
+      const entries = value?.toString().split('&') ?? [];
+      return entries[0] === EXCEPT + topic || entries[0] === EXCEPT + mirroredTopic ? [] : entries;
+    });
+  }
   // The dead letters of 0.3.0 have no marker. Their delivery time has passed anyway.
   const added = headers.findLastIndex(({ key }) => key === ORIGINAL_TOPIC_HEADER);
   if (added < 0 || headers[added]?.value?.toString() === topic) return [];

@@ -22,6 +22,8 @@ export interface ReadingPorts {
   readonly memory: ReadAheadMemory;
   /** Also read records of open and aborted transactions. */
   readonly readsUncommitted: boolean;
+  /** The source's name, if the topic is or was a mirror. */
+  readonly mirroredTopic: string | undefined;
   readonly onData: () => void;
   /** Called when the partition can no longer be read. */
   readonly onError: (error: BarnabasError) => void;
@@ -197,7 +199,7 @@ export class PartitionReadAhead {
     const { partition } = this;
     const { groupId } = partition.sharePartition;
     const records = chunk.records
-      .map(withoutSpentState)
+      .map((record) => withoutSpentState(record, this.ports.mirroredTopic))
       .filter((record) => isAddressedTo(groupId, record) && passesFilter(filter, record));
     this.#hasSkipped ||= records.length < chunk.records.length;
     partition.offer(

@@ -28,17 +28,21 @@ export class QueuedRecords {
       this.lookup.find(this.#targetOf(partition), originalsAmong(partition, offsets)),
       this.#visitRedriven(partition, offsets, (record) => found.set(record.offset, copyOf(record))),
     ]);
-    for (const [offset, record] of originals) found.set(offset, withoutSpentState(record));
+    for (const [offset, record] of originals) found.set(offset, this.#unspent(partition, record));
     return found;
   }
 
   /** Like `find`, but passes on each record as it arrives, so that they need not all be in memory. */
   async visit(partition: SharePartition, offsets: readonly number[], onRecord: OnRecord): Promise<void> {
-    const onOriginal: OnRecord = (record) => onRecord(withoutSpentState(record));
+    const onOriginal: OnRecord = (record) => onRecord(this.#unspent(partition, record));
     await Promise.all([
       this.lookup.visit(this.#targetOf(partition), originalsAmong(partition, offsets), onOriginal),
       this.#visitRedriven(partition, offsets, onRecord),
     ]);
+  }
+
+  #unspent({ sharePartition }: SharePartition, record: v1.ConsumedRecord): v1.ConsumedRecord {
+    return withoutSpentState(record, this.image().topics.withId(sharePartition.topicId)?.mirror?.topic);
   }
 
   #targetOf(partition: SharePartition): LookupTarget {

@@ -3,7 +3,14 @@ import { murmur2, toPositive } from '@barnabas/client';
 import { DELIVER_AT_HEADER, consumedRecords, matchesFilter, splitBatches } from '@barnabas/protocol';
 import type { ConsumedChunk, Decompress, v1 } from '@barnabas/protocol';
 import type { ReadRecord } from './core/index.js';
-import { DELIVERIES_HEADER, EXPIRES_AT_HEADER, GROUP_HEADER, numberIn, wantsFailureReply } from './delivery-headers.js';
+import {
+  DELIVERIES_HEADER,
+  EXPIRES_AT_HEADER,
+  GROUP_HEADER,
+  numberIn,
+  wantsFailureReply,
+  withSpentMarker,
+} from './delivery-headers.js';
 
 /** A larger record does not fit into a message to a consumer. It is decoded as a placeholder, which has `error`. */
 const MAX_RECORD_BYTES = 15 * 1024 * 1024;
@@ -88,5 +95,5 @@ export function toWaiting(
   ] as const;
   const retainedHeaders = record.headers.filter(({ key }) => added.every(([name]) => name !== key));
   const headers = added.map(([key, value]) => ({ key, value: Buffer.from(String(value)) }));
-  return { ...record, headers: [...retainedHeaders, ...headers] };
+  return withSpentMarker({ ...record, headers: [...retainedHeaders, ...headers] }, record.topic);
 }

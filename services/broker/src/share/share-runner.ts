@@ -337,16 +337,17 @@ export class ShareRunner implements Runner {
   }
 
   #read(partition: SharePartition): void {
-    const topic = this.options.image().topics.withId(partition.sharePartition.topicId)?.name;
+    const topic = this.options.image().topics.withId(partition.sharePartition.topicId);
     const group = this.shard.group(partition.sharePartition.groupId);
     if (topic === undefined || group === undefined) return;
     const groupFetch = this.#groupFetches.get(group) ?? new GroupFetch(this.options.router);
     this.#groupFetches.set(group, groupFetch);
-    const readAhead = new PartitionReadAhead(topic, partition, {
+    const readAhead = new PartitionReadAhead(topic.name, partition, {
       router: this.options.router,
       memory: this.options.readAheadMemory,
       groupFetch,
       readsUncommitted: group.settings.readsUncommitted,
+      mirroredTopic: topic.mirror?.topic,
       onData: () => this.#scheduleDispatch(partition.sharePartition.groupId),
       onError: (error) => this.#readingFailed(readAhead, error),
     });

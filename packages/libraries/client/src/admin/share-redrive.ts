@@ -22,10 +22,11 @@ import { QUEUE_HEADERS, headerOf } from '../queue/queue-records.js';
 import type { QueueRecord } from '../queue/queue-records.js';
 
 const DEAD_LETTER = '__dlq.errors.';
+const SPENT_HEADER = 'barnabas.spent';
 /** Headers that have already taken effect and are removed. Otherwise an expired record would expire again. */
 const CONSUMED_HEADERS: ReadonlySet<string> = new Set([
   ...(['deliverAt', 'expiresAt', 'groupId', 'deliveryCount'] as const).map((name) => QUEUE_HEADERS[name]),
-  'barnabas.spent',
+  SPENT_HEADER,
 ]);
 const BATCH_SIZE = 200;
 const POLL_INTERVAL_MS = 100;
@@ -194,11 +195,14 @@ function toOriginal(deadLetter: ConsumerRecord, groupId: string, nowMs: number) 
   const headers = deadLetter.headers.filter(
     (header) => !header.key.startsWith(DEAD_LETTER) && !CONSUMED_HEADERS.has(header.key),
   );
+  const topic = headerOf(added, `${DEAD_LETTER}topic`) ?? '';
+  // Keeps the group from taking effect in another topic, if a consumer forwards the headers.
+  const marker = `except=${topic}&${QUEUE_HEADERS.groupId}=${encodeURIComponent(Buffer.from(groupId).toString('latin1'))}`;
   return {
-    topic: headerOf(added, `${DEAD_LETTER}topic`) ?? '',
+    topic,
     key,
     value,
     partition: Number(headerOf(added, `${DEAD_LETTER}partition`)),
-    headers: [...headers, { key: QUEUE_HEADERS.groupId, value: groupId }],
+    headers: [...headers, { key: QUEUE_HEADERS.groupId, value: groupId }, { key: SPENT_HEADER, value: marker }],
   };
 }
