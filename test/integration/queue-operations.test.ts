@@ -197,6 +197,30 @@ describe('dead letters', () => {
     expect(valuesOf(await work('again', 2)).sort()).toEqual(['new', 'old']);
   });
 
+  test('a redriven record is delivered from its original if its letter is deleted', async () => {
+    await create('orphan', 'orphan.dead');
+    await send('orphan', { value: 'a', headers: { trace: '1', 'barnabas.expires.at.ms': '1' } }, 'b');
+    await work('orphan', 1);
+    await admin.shareGroups().redrive('orphan');
+    await admin.deleteRecords([{ topic: 'orphan.dead', partition: 0, beforeOffset: 1 }]);
+    const [record] = (await work('orphan', 1)) as [QueueRecord];
+    expect([String(record.value), headersOf(record), await endOf('orphan')]).toEqual(['a', { trace: '1' }, 2]);
+  });
+
+  test('a redriven record that waits is appended again before retention deletes its last copy', async () => {
+    await create('aging');
+    // Its letters count as expiring after half a second, and are deleted only by the broker's next periodic cleanup.
+    await admin.createTopics([{ name: 'aging.dead', partitions: 1, configs: { 'retention.ms': '1000' } }]);
+    await send('aging', 'a', 'b');
+    await work('aging', 2, reject);
+    await admin.deleteRecords([{ topic: 'aging', partition: 0, beforeOffset: 1 }]);
+    expect(await admin.shareGroups().redrive('aging')).toBe(2);
+    await until(async () => (await endOf('aging')) === 3);
+    await admin.deleteRecords([{ topic: 'aging.dead', partition: 0, beforeOffset: 2 }]);
+    const records = await work('aging', 2);
+    expect(records.map(({ value, offset }) => `${String(value)}@${offset}`).sort()).toEqual(['a@2', 'b@1']);
+  });
+
   test('exported state has the redriven records and the closed letters', async () => {
     await create('copied', 'copied.dead');
     await send('copied', 'a');

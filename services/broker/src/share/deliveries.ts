@@ -143,7 +143,7 @@ export function warnOfLostLetters(
 ): number[] {
   const lost = missing.filter((offset) => source.progress.redriven.has(offset));
   if (lost.length === 0) return lost;
-  logger.warn('Share group skipped redriven records whose dead letters have been deleted', {
+  logger.warn('Share group skipped redriven records whose dead letters and originals have been deleted', {
     groupId: source.sharePartition.groupId,
     topic: records.topicOf(source),
     partition: source.sharePartition.partition,

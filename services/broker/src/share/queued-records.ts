@@ -1,9 +1,13 @@
-/** Rereads a share group's records: from their partition or, if they were redriven, from their dead letters. */
+/**
+ * Rereads a share group's records: from their partition or, if they were redriven, from their dead letters. If a
+ * letter has been deleted, its original takes its place.
+ */
+import type { Logger } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { v1 } from '@barnabas/protocol';
 import { originalOffset } from './core/index.js';
 import type { SharePartition } from './core/index.js';
-import { withoutSpentState } from './delivery-headers.js';
+import { isStateHeader, withoutSpentState } from './delivery-headers.js';
 import { parseLetter, redrivenHeaders } from './letter-format.js';
 import { copyOf } from './record-cache.js';
 import type { QueuedRecord } from './record-conversion.js';
@@ -15,6 +19,7 @@ export class QueuedRecords {
   constructor(
     readonly lookup: RecordLookup,
     private readonly image: () => MetadataImage,
+    private readonly logger: Logger,
   ) {}
 
   topicOf({ sharePartition }: SharePartition): string {
@@ -53,8 +58,11 @@ export class QueuedRecords {
   async #visitRedriven(source: SharePartition, offsets: readonly number[], onRecord: OnRecord): Promise<void> {
     const { groupId, partition } = source.sharePartition;
     const reads = new Map<string, LookupTarget & { readonly byLetter: Map<number, readonly [number, number]> }>();
+    /** The times of the redrives whose originals can be read instead, by offset. */
+    const unread = new Map<number, number>();
     for (const offset of offsets) {
       const redriven = source.progress.redriven.get(offset);
+      if (redriven !== undefined && originalOffset(offset) === offset) unread.set(offset, redriven.redrivenMs);
       const topic = redriven && this.image().topics.withId(redriven.letterTopicId);
       if (redriven === undefined || topic === undefined) continue;
       const key = `${topic.id}/${redriven.letterPartition}`;
@@ -70,10 +78,24 @@ export class QueuedRecords {
         const letter = parseLetter(groupId, record);
         // After a truncation or a failover to a mirror, the offset may hold another letter.
         if (letter?.partition !== partition || letter.offset !== originalOffset(offset)) return;
+        unread.delete(offset);
         const headers = redrivenHeaders(letter);
         onRecord({ ...record, topic, partition, offset, timestampMs, headers, letterTimestampMs: record.timestampMs });
       });
     }
+    if (unread.size === 0) return;
+    this.logger.warn('Dead letters of redriven records have been deleted; reading their original offsets instead', {
+      groupId,
+      topic,
+      partition,
+      offsets: [...unread.keys()].join(),
+      action: "raise the dead letter topic's retention; in a recreated topic, these offsets hold other records",
+    });
+    await this.lookup.visit(this.#targetOf(source), [...unread.keys()], (record) => {
+      const headers = this.#unspent(source, record).headers.filter((header) => !isStateHeader(header));
+      const timestampMs = unread.get(record.offset) ?? 0;
+      onRecord({ ...record, timestampMs, headers, letterTimestampMs: record.timestampMs });
+    });
   }
 }
 

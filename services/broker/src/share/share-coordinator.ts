@@ -50,16 +50,14 @@ export class ShareCoordinator extends Coordinator<ShareRunner> {
 
   protected async load(log: CoordinatorLog, { isCancelled }: ShardLocation): Promise<ShareRunner | undefined> {
     const { defaults, clock, timers } = this.options;
-    const shard = new ShareShard(
-      defaults,
-      () => this.sum(({ size }) => size),
-      (topicId) => this.#retentionOf(topicId),
-    );
+    const retentionOf = (topicId: string): TopicRetention => this.#retentionOf(topicId);
+    const shard = new ShareShard(defaults, () => this.sum(({ size }) => size), retentionOf);
     if (!(await loadShard(shard, { log, codec: SHARE_RECORDS, clock, timers, isCancelled }))) return undefined;
     return new ShareRunner({
       ...this.options,
       shard,
       log,
+      retentionOf,
       readAheadMemory: this.#readAheadMemory,
       rereadMemory: this.#rereadMemory,
     });

@@ -37,6 +37,7 @@ import type {
   Delivery,
   JoinRequest,
   DeliveryState,
+  RetentionOf,
   ShareGroup,
   ShareMember,
   SharePartition,
@@ -49,6 +50,7 @@ import { AbandonedWrites } from './abandoned-writes.js';
 import { Deliveries } from './deliveries.js';
 import type { ShareConsumer } from './deliveries.js';
 import { DueRecords, PREPARE_MS } from './due-records.js';
+import { ExpiringRedrives } from './expiring-redrives.js';
 import { FailureReplies } from './failure-replies.js';
 import { OpenLetters } from './open-letters.js';
 import { PartitionOffsets } from './partition-offsets.js';
@@ -72,6 +74,7 @@ export const SHARE_RECORDS: RecordCodec<ShareRecord> = {
 export interface ShareRunnerOptions extends ShardEnvironment {
   readonly shard: ShareShard;
   readonly log: CoordinatorLog;
+  readonly retentionOf: RetentionOf;
   readonly router: ClusterRouter<ServerEnvironment>;
   readonly readAheadMemory: ReadAheadMemory;
   readonly rereadMemory: Readonly<Record<'deliveries' | 'deadLetters', RereadMemory>>;
@@ -105,6 +108,7 @@ export class ShareRunner implements Runner {
   readonly #dueRecords: DueRecords;
   readonly #deadLetters: AbandonedWrites;
   readonly #failureReplies: AbandonedWrites;
+  readonly #expiringRedrives: ExpiringRedrives;
   readonly #handovers: KeyHandovers;
   /** The log end offset when this coordinator finished loading. */
   #loadedEndOffset = 0;
@@ -133,7 +137,7 @@ export class ShareRunner implements Runner {
           this.#count(sharePartition.groupId, 'abandoned', offsets.length);
       },
     });
-    this.#records = new QueuedRecords(new RecordLookup(router), image);
+    this.#records = new QueuedRecords(new RecordLookup(router), image, options.logger);
     this.#offsets = new PartitionOffsets(options);
     this.#handovers = new KeyHandovers({
       ...options,
@@ -162,6 +166,7 @@ export class ShareRunner implements Runner {
       acknowledge: (...acknowledgement) => this.acknowledge(...acknowledgement),
       onCapacity: (groupId) => this.#scheduleDispatch(groupId, true),
     });
+    this.#expiringRedrives = new ExpiringRedrives({ ...shared, offsets: this.#offsets });
     this.openLetters = new OpenLetters({ ...shared, lookup: this.#records.lookup, offsets: this.#offsets });
   }
 
@@ -180,6 +185,7 @@ export class ShareRunner implements Runner {
   start(removed: ReadonlyMap<string, TopicImage>): void {
     this.#loadedEndOffset = this.options.log.logEndOffset;
     this.#runtime.start(removed);
+    this.#expiringRedrives.watchAll();
     this.#pollAllWrites();
   }
 
@@ -212,6 +218,7 @@ export class ShareRunner implements Runner {
     this.#nextDispatch?.cancel();
     this.#deadLetters.stop();
     this.#failureReplies.stop();
+    this.#expiringRedrives.stop();
     this.#records.lookup.close(error);
     for (const readAhead of this.#readings.values()) readAhead.close();
     this.#readings.clear();
@@ -539,6 +546,8 @@ export class ShareRunner implements Runner {
     for (const { type, groupId } of records)
       if (type === 'group' && this.#hasIsolationMismatch(groupId)) this.#follow(groupId);
     for (const record of records) {
+      if (record.type === 'redriven' && record.value !== undefined)
+        this.#expiringRedrives.watch(record.value.letterTopicId);
       const tries =
         record.type === 'page' ? record.value?.tries : record.type === 'redriven' ? [record.value?.tried] : [];
       for (const tried of tries ?? []) if (tried !== undefined) this.#pollWrites(record.groupId, tried);

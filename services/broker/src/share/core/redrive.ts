@@ -60,6 +60,26 @@ export function closeLetters(group: ShareGroup, batch: LetterBatch, nowMs: numbe
   };
 }
 
+/** Has redriven records rewritten at the end of their topic, unless a consumer holds them or they are abandoned. */
+export function rewriteRedriven(
+  source: SharePartition,
+  offsets: readonly number[],
+  nowMs: number,
+): ShareDecision<void> {
+  const { progress, sharePartition } = source;
+  const edit = progress.edit(sharePartition);
+  for (const offset of offsets) {
+    const { deliveries = 0, dueMs = 0, deadReason = '' } = progress.tried(offset) ?? {};
+    if (!progress.redriven.has(offset) || deadReason !== '' || source.find(offset)?.state === 'acquired') continue;
+    edit.try(offset, {
+      deliveries,
+      dueMs: Math.max(dueMs, nowMs),
+      deadReason: 'its dead letter is about to be deleted',
+    });
+  }
+  return { records: edit.records(), response: undefined };
+}
+
 class Redrive {
   readonly #entries = new Map<string, ShareRecord>();
   readonly #originals = new Map<SharePartition, ProgressEdit>();
