@@ -36,4 +36,6 @@ setup(
     packages=["barnabas", "barnabas.v1"],
     package_dir={"": "src"},
     package_data={"": ["*.pyi", "py.typed"]},
+    # In a copied clone, the files of an earlier build can look newer than their sources, and would be installed.
+    options={"build_py": {"force": True}},
 )
