@@ -175,7 +175,7 @@ export class BarnabasClient {
 
   /**
    * Runs a SELECT or other SQL statements (docs/sql.md) and yields each row as an object with one property per column.
-   * A query with EMIT CHANGES runs until the caller exits the loop.
+   * A query with EMIT CHANGES runs until the caller exits the loop or aborts `signal`.
    */
   sql<Row = Record<string, unknown>>(text: string, options: SqlOptions = {}): AsyncGenerator<Row, void, undefined> {
     this.#checkOpen();

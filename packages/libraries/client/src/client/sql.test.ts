@@ -1,3 +1,4 @@
+import { sleep } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { NodePool } from '../cluster/node-pool.js';
 import { CONNECTION_OPTIONS } from '../options/connection-options.js';
@@ -51,4 +52,29 @@ test('a statement fails once every bootstrap node has rejected SQL, even if a br
     errorName: 'UNSUPPORTED_VERSION',
     message: expect.stringContaining('sql.enable=true'),
   });
+});
+
+test.each(['down', 'silent', 'idle'])('a signal ends a query and its stream while the gateway is %s', async (state) => {
+  let [opened, cancelled] = [0, 0];
+  const handle = (handlers: { onMessage(message: unknown): void; onClose(error: unknown): void }) => {
+    opened += 1;
+    if (state === 'down') handlers.onClose(down);
+    if (state === 'idle') handlers.onMessage(v1.ExecuteResponse.create());
+  };
+  const channel = { client: () => ({ execute: () => ({ handle, cancel: () => (cancelled += 1) }) }) };
+  const environment = testEnvironment();
+  const pool = new NodePool({
+    bootstrap: ['gateway:1'],
+    connector: { channel: () => channel } as never,
+    environment,
+    options: resolveOptions('client', CONNECTION_OPTIONS, {}),
+  });
+  const stop = new AbortController();
+  const row = runSql(pool, 'SELECT 1 AS n', { signal: stop.signal }).next();
+  await runUntil(environment, sleep(environment.timers, 1_000));
+  const openedBefore = opened;
+  stop.abort('enough');
+  await expect(row).rejects.toBe('enough');
+  await runUntil(environment, sleep(environment.timers, 5_000));
+  expect([opened, cancelled > 0]).toEqual([openedBefore, true]);
 });

@@ -23,24 +23,31 @@ export interface SqlOptions {
   readonly onMessage?: (text: string) => void;
   /** Called with the key of a row that was removed from the result. By default removals are ignored. */
   readonly onDeleted?: (key: Record<string, unknown>) => void;
+  /** Ends the query, also while it waits for the cluster or for a row. The loop then throws the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The number of buffered messages above which backpressure is applied to the gateway. */
 const MAX_BUFFERED_MESSAGES = 20;
+/** Not retriable, and not a sign of a failed node. */
+const CANCELLED = new BarnabasError('INVALID_REQUEST', 'The query was cancelled');
 
 export async function* runSql(
   pool: NodePool,
   sql: string,
-  { fromBeginning = false, onColumns, onMessage, onDeleted }: SqlOptions,
+  { fromBeginning = false, onColumns, onMessage, onDeleted, signal }: SqlOptions,
 ): AsyncGenerator<Record<string, unknown>, void, undefined> {
+  signal?.throwIfAborted();
   const request = v1.ExecuteRequest.create({ sql, fromBeginning });
   /** Nodes that do not serve SQL (brokers and some gateways). */
   const unsupportedChannels = new Set<Channel>();
   let advice: BarnabasError | undefined;
   const connectionErrors = new Map<Channel, string>();
+  let latest: Responses | undefined;
   // Until the first message arrives, fail over to another node if one does not respond.
-  const responses = await pool.call(async (channel) => {
-    const opened = new Responses(channel, request);
+  const open = async (channel: Channel): Promise<Responses> => {
+    if (signal?.aborted === true) throw CANCELLED;
+    const opened = (latest = new Responses(channel, request));
     try {
       await opened.first();
       return opened;
@@ -68,19 +75,32 @@ export async function* runSql(
       );
       throw advice;
     }
-  });
+  };
+  const responses = deferred<Responses>();
+  const onAbort = (): void => {
+    responses.reject(CANCELLED);
+    latest?.close();
+  };
+  signal?.addEventListener('abort', onAbort);
   try {
-    for (let response = await responses.next(); response !== undefined; response = await responses.next()) {
+    pool.call(open).then(responses.resolve, responses.reject);
+    const stream = await responses.promise;
+    for (let response = await stream.next(); response !== undefined; response = await stream.next()) {
       if (response.columns.length > 0) onColumns?.(response.columns);
       for (const { json, deleted } of response.rows) {
+        signal?.throwIfAborted();
         const row = parseJson(json) as Record<string, unknown>;
         if (deleted) onDeleted?.(row);
         else yield row;
       }
       if (response.message !== '') (onMessage ?? warnIfIncomplete)(response.message);
     }
+  } catch (error) {
+    signal?.throwIfAborted();
+    throw error;
   } finally {
-    responses.close();
+    signal?.removeEventListener('abort', onAbort);
+    latest?.close();
   }
 }
 
@@ -110,11 +130,7 @@ class Responses {
         }
         this.#wakeup?.resolve();
       },
-      onClose: (error) => {
-        this.#isEnded = true;
-        this.#failure = error;
-        this.#wakeup?.resolve();
-      },
+      onClose: (error) => this.#end(error),
     });
   }
 
@@ -137,6 +153,14 @@ class Responses {
   }
 
   close(): void {
+    this.#end(CANCELLED);
     this.#stream.cancel();
+  }
+
+  #end(failure: BarnabasError | undefined): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#failure = failure;
+    this.#wakeup?.resolve();
   }
 }
