@@ -32,6 +32,8 @@ export class QueueResources {
   isClosed = false;
   /** Each topic has its own, so that one that is unavailable cannot take the buffer of the others. */
   readonly #producers = new Map<string, Producer>();
+  /** The producers that have written to their topics, and so no longer look them up. */
+  readonly #established = new WeakSet<Producer>();
   readonly #replies = new Map<string, Replies>();
 
   constructor(readonly router: ClusterRouter) {
@@ -61,9 +63,12 @@ export class QueueResources {
       .then(async () => {
         if (!isPending) return;
         const record = build();
-        sending = this.#producer(record.topic, mayCreate).sendWithdrawable(record);
+        const producer = this.#producer(record.topic, mayCreate);
+        if (mayCreate) this.#recreateIfDeleted(record.topic, producer);
+        sending = producer.sendWithdrawable(record);
         resolve(await sending.sent);
         isPending = false;
+        this.#established.add(producer);
       })
       .catch(reject);
     const cancel = (error: BarnabasError): void => {
@@ -87,6 +92,16 @@ export class QueueResources {
     for (const replies of this.#replies.values()) replies.close();
     // Only withdrawn records can be left.
     await Promise.all([...this.#producers.values()].map((producer) => producer.close(0)));
+  }
+
+  /** A producer creates a topic only on first use, and a shared one can outlive the topic. */
+  #recreateIfDeleted(topic: string, producer: Producer): void {
+    const { view, options } = this.router;
+    if (view.topic(topic) !== undefined || !this.#established.delete(producer)) return;
+    // If this fails, so does the send, and the next one tries again.
+    view
+      .ensureTopic(topic, { timeoutMs: options.requestTimeoutMs, allowAutoTopicCreation: true })
+      .catch(() => this.#established.add(producer));
   }
 
   #producer(topic: string, allowAutoCreateTopics: boolean): Producer {

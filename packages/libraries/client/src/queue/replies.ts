@@ -105,8 +105,11 @@ export class Replies {
       `${Array.from({ length: 3 }, () => random.below(2 ** 32).toString(36)).join('-')}.`;
   }
 
-  /** Registers a request. It fails with REQUEST_TIMED_OUT after `timeoutMs`; without that, the caller must cancel it. */
-  expect(timeoutMs?: number): ExpectedReply {
+  /**
+   * Registers a request. It fails with REQUEST_TIMED_OUT after `timeoutMs`; without that, the caller must cancel it.
+   * `explain` returns the likely cause of a timeout while the reply topic is readable.
+   */
+  expect(timeoutMs?: number, explain?: () => string): ExpectedReply {
     if (this.#closed !== undefined) throw this.#closed;
     const { environment, options } = this.router;
     const correlationId = this.options.earlier?.correlationId ?? this.#prefix + (this.#count++).toString(36);
@@ -114,7 +117,7 @@ export class Replies {
     const timer =
       timeoutMs === undefined
         ? undefined
-        : environment.timers.after(timeoutMs, () => cancel(this.#timedOut(timeoutMs)));
+        : environment.timers.after(timeoutMs, () => cancel(this.#timedOut(timeoutMs, explain)));
     const waiting: Waiting = { reply: deferred(), timer, ready: undefined };
     waiting.reply.promise.catch(ignore);
     this.#waiting.set(correlationId, waiting);
@@ -283,10 +286,15 @@ export class Replies {
     }
   }
 
-  #timedOut(timeoutMs: number): BarnabasError {
+  #timedOut(timeoutMs: number, explain: (() => string) | undefined): BarnabasError {
     const obstacle = this.#reading?.obstacle;
     if (obstacle?.errorName === 'UNKNOWN_TOPIC_OR_PARTITION') return obstacle;
-    const cause = obstacle === undefined ? '' : `. Cannot read topic ${this.topic}: ${obstacle.message}`;
-    return new BarnabasError('REQUEST_TIMED_OUT', `No reply was received within ${timeoutMs} ms${cause}`);
+    const cause = obstacle === undefined ? explain?.() : `Cannot read topic ${this.topic}: ${obstacle.message}`;
+    return noReply(timeoutMs, cause);
   }
+}
+
+export function noReply(timeoutMs: number, cause: string | undefined): BarnabasError {
+  const problem = `No reply was received within ${timeoutMs} ms`;
+  return new BarnabasError('REQUEST_TIMED_OUT', cause === undefined ? problem : `${problem}. ${cause}`);
 }

@@ -1,4 +1,6 @@
 /** Requests against a fake cluster, on which the test plays the worker. */
+import { trace } from '@opentelemetry/api';
+import type { Tracer } from '@opentelemetry/api';
 import { REPLY_HEADERS, REQUEST_HEADERS } from '@barnabas/protocol';
 import { Harness } from '../testing/harness.js';
 
@@ -7,7 +9,10 @@ let harness: Harness;
 beforeEach(() => {
   harness = new Harness({ topics: { jobs: 1, 'jobs.replies': 1 } });
 });
-afterEach(() => harness.close());
+afterEach(() => {
+  trace.disable();
+  return harness.close();
+});
 
 const stored = () => harness.cluster.records('jobs').map(({ value }) => Buffer.from(value ?? '').toString());
 const ask = (value: string, options = {}) =>
@@ -86,4 +91,55 @@ test('queues that are created for each call share one producer and one reader', 
   expect(methods.filter((method) => !/^Produce/.test(method))).toEqual([]);
   await harness.run(harness.client.close());
   await Promise.all(replies);
+});
+
+test('a timeout says whether the request was stored', async () => {
+  const advice = (text: string) => ({ errorName: 'REQUEST_TIMED_OUT', message: expect.stringContaining(text) });
+  expect(await harness.run(ask('a', { timeoutMs: 1_000 }))).toMatchObject(advice('handler returns a reply'));
+  harness.cluster.setReachable(1, false);
+  expect(await harness.run(ask('b', { timeoutMs: 1_000 }))).toMatchObject(advice('was not acknowledged'));
+});
+
+test('a request with its own expiry may wait without a limit', async () => {
+  const reply = harness.client.queue('jobs').request({ value: 'a', expiresInMs: 5_000 }, { timeoutMs: Infinity });
+  await answer('a');
+  expect(await harness.run(reply)).toMatchObject({ value: Buffer.from('a') });
+});
+
+test('reading the reply topic creates no spans, for its own replies or those to other clients', async () => {
+  const names: string[] = [];
+  const span = trace.getTracer('unused').startSpan('unused');
+  const startSpan = (name: string) => (names.push(name), span);
+  trace.setGlobalTracerProvider({ getTracer: () => ({ startSpan }) as unknown as Tracer });
+  await roundTrip('first');
+  const foreign = { topic: 'jobs.replies', value: 'v', headers: { [REQUEST_HEADERS.correlationId]: 'other.0' } };
+  await harness.run(harness.client.producer().send(foreign));
+  await roundTrip('second');
+  expect(new Set(names)).toEqual(new Set(['send jobs', 'send jobs.replies']));
+});
+
+test('closing a queue waits for its own sends, and its timeout fails no others', async () => {
+  const [hasty, patient] = [harness.client.queue('jobs'), harness.client.queue('jobs')];
+  await harness.run(patient.send({ value: 'before' }));
+  harness.cluster.stopBroker(1);
+  await harness.pass(3_000);
+  const sends = Promise.allSettled([hasty.send({ value: 'dropped' }), patient.send({ value: 'kept' })]);
+  const closed = patient.close().then(stored);
+  await harness.run(hasty.close(1_000));
+  harness.cluster.startBroker(1);
+  expect(await harness.run(closed)).toEqual(['before', 'kept']);
+  expect(await sends).toMatchObject([{ reason: { errorName: 'REQUEST_TIMED_OUT' } }, { status: 'fulfilled' }]);
+});
+
+test('a queue creates its topic again after a deletion, unless its options forbid that', async () => {
+  await harness.close();
+  harness = new Harness({ topics: { jobs: 1 }, autoCreateTopics: true });
+  const [strict, lenient] = [{ allowAutoCreateTopics: false }, {}];
+  const send = (value: string, options: object) => harness.client.queue('jobs', options).send({ value });
+  await harness.run(Promise.all([send('before', strict), send('before', lenient)]));
+  harness.cluster.deleteTopic('jobs');
+  await harness.until(() => harness.client.router.view.topic('jobs') === undefined);
+  await expect(harness.run(send('refused', strict))).rejects.toThrow();
+  await harness.run(send('after', lenient));
+  expect(stored()).toEqual(['after']);
 });

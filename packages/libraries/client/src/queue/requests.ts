@@ -16,6 +16,7 @@ import { RequestFailedError } from './queue-errors.js';
 import { QUEUE_HEADERS, headerList, headerOf, toProducerRecord } from './queue-records.js';
 import type { QueueMessage } from './queue-records.js';
 import type { Operation, QueueResources } from './queue-resources.js';
+import { noReply } from './replies.js';
 
 interface Destination {
   readonly topic: string;
@@ -54,7 +55,9 @@ export function startRequest(
   message: QueueMessage,
   { timeoutMs = REQUEST_MS, signal, requireWorker = false }: CallOptions,
 ): Operation<ConsumerRecord> {
-  if (!Number.isFinite(timeoutMs)) {
+  // The timeout is also the request's expiry, unless it has its own.
+  const isUnlimited = timeoutMs === Infinity && message.expiresInMs !== undefined;
+  if (!Number.isFinite(timeoutMs) && !isUnlimited) {
     throw new BarnabasError('INVALID_REQUEST', `timeoutMs must be a finite number, not ${String(timeoutMs)}`);
   }
   signal?.throwIfAborted();
@@ -63,7 +66,15 @@ export function startRequest(
   const given = headerList(message.headers).filter(({ key }) => !OWN_HEADERS.has(key));
   const remainingMs = countdown(router.environment.clock, timeoutMs);
   const replies = resources.replies(replyTopicOf(topic));
-  const { correlationId, ready, reply, cancel } = replies.expect(Math.max(0, timeoutMs));
+  let isStored = false;
+  const explain = (): string =>
+    isStored
+      ? adviceOnWorkers(topic)
+      : `The request was not acknowledged. Check that the cluster is reachable, and that topic ${topic} exists.`;
+  const { correlationId, ready, reply, cancel } = replies.expect(
+    isUnlimited ? undefined : Math.max(0, timeoutMs),
+    explain,
+  );
   let isWaiting = true;
   let deadlineMs = Infinity;
 
@@ -96,7 +107,7 @@ export function startRequest(
   };
   const prepared = Promise.all([ready, time.ready(true), requireWorker && checkWorker()]);
   const sending = resources.send(prepared, build, queue.allowAutoCreateTopics);
-  sending.result.catch(cancel);
+  sending.result.then(() => (isStored = true), cancel);
 
   const giveUp = (reason: unknown): void => {
     cancel(reason);
@@ -118,12 +129,16 @@ export function startRequest(
   return { result: finish(), cancel: giveUp };
 }
 
+function adviceOnWorkers(topic: string): string {
+  return `Check that queue ${topic} is not paused, that its workers are running, and that their handler returns a reply.`;
+}
+
 function checkReply(topic: string, reply: ConsumerRecord, deadlineMs: number, timeoutMs: number): ConsumerRecord {
   const code = headerOf(reply, REPLY_HEADERS.failureCode);
   if (code === undefined) return reply;
   // The coordinator has noticed the deadline just before the caller's own timer.
   if (code === REQUEST_FAILURES.expired && reply.timestamp >= deadlineMs) {
-    throw new BarnabasError('REQUEST_TIMED_OUT', `No reply was received within ${timeoutMs} ms`);
+    throw noReply(timeoutMs, adviceOnWorkers(topic));
   }
   throw new RequestFailedError(topic, code, headerOf(reply, REPLY_HEADERS.failureMessage) ?? '', reply);
 }
