@@ -229,7 +229,7 @@ func (r *replyReader) requireWorker(ctx context.Context, group string) error {
 		}
 		r.mu.Unlock()
 		if _ = await(ctx, check.done); ctx.Err() != nil {
-			return interrupted(ctx, obstacle)
+			return interrupted(ctx, cmp.Or(obstacle, errUnsent))
 		}
 		if obstacle = check.err; !isRetriable(obstacle) {
 			return obstacle

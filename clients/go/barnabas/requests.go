@@ -24,6 +24,8 @@ const (
 	replyCheckInterval   = 5 * time.Second
 )
 
+var errUnsent error = transient("REQUEST_TIMED_OUT", "the request was not acknowledged; check that the cluster is reachable")
+
 // RequestFailedError reports a request that has failed and will not be delivered again. It wraps an [Error] with the
 // code REQUEST_FAILED, and so matches [ErrRequestFailed].
 type RequestFailedError struct {
@@ -61,6 +63,8 @@ func (c *Client) Serve(ctx context.Context, config QueueConfig, handler func(con
 	}
 	producer.forgetsFailures = true
 	isStopping := func() bool { return ctx.Err() != nil || c.stopping.Err() != nil }
+	// A worker that is stopping must have time left to accept the record.
+	interval := min(replyCheckInterval, cmp.Or(config.ShutdownTimeout, closeTimeout)/2)
 	return c.Work(ctx, config, func(ctx context.Context, request *Record) error {
 		reply := Message{Topic: string(request.Header(replyToHeader)), Headers: []Header{{correlationIDHeader, request.Header(correlationIDHeader)}}}
 		acceptsFailure := request.Header(acceptsFailureHeader) != nil
@@ -69,7 +73,7 @@ func (c *Client) Serve(ctx context.Context, config QueueConfig, handler func(con
 			return err
 		}
 		reply.Value = value
-		if err = producer.sendReply(ctx, reply, isStopping); err == nil {
+		if err = producer.sendReply(ctx, reply, interval, isStopping); err == nil {
 			return nil
 		}
 		c.warn(fmt.Sprintf("cannot reply to a request of queue %q", request.Topic), err)
@@ -77,27 +81,28 @@ func (c *Client) Serve(ctx context.Context, config QueueConfig, handler func(con
 		if acceptsFailure && !isRetriable(err) && ctx.Err() == nil {
 			reply.Value = nil
 			reply.Headers = append(reply.Headers, Header{failureCodeHeader, []byte("REPLY_NOT_SENT")}, Header{failureMessageHeader, []byte(wireText(err.Error()))})
-			_ = producer.sendReply(ctx, reply, isStopping) // The warning above has the cause.
+			_ = producer.sendReply(ctx, reply, interval, isStopping) // The warning above has the cause.
 		}
 		return nil
 	})
 }
 
-func (p *Producer) sendReply(ctx context.Context, reply Message, isStopping func() bool) error {
+func (p *Producer) sendReply(ctx context.Context, reply Message, interval time.Duration, isStopping func() bool) error {
 	delivery := p.enqueue(ctx, &reply)
-	for {
-		limited, cancel := context.WithTimeout(ctx, replyCheckInterval)
+	for began := time.Now(); ; {
+		limited, cancel := context.WithTimeout(ctx, max(interval, time.Millisecond))
 		_, err := delivery.Wait(limited)
 		cancel()
 		if isClosed(delivery.Done()) {
 			return delivery.err
 		}
+		isOver := ctx.Err() != nil || isStopping()
 		// A caller creates its reply topic before it sends, so one that stays unknown has no reader.
-		if last := delivery.lastError(); errors.Is(last, ErrNotFound) {
+		if last := delivery.lastError(); errors.Is(last, ErrNotFound) && (isOver || time.Since(began) >= replyCheckInterval) {
 			p.withdraw(delivery)
 			return last
 		}
-		if ctx.Err() != nil || isStopping() {
+		if isOver {
 			return transient("REQUEST_TIMED_OUT", "the worker is stopping, and the reply is still unsent: %v", err)
 		}
 	}
@@ -143,7 +148,7 @@ func (c *Client) call(ctx context.Context, deadline time.Time, config RequestCon
 		}
 	}
 	if _ = await(ctx, r.positioned); ctx.Err() != nil {
-		return nil, interrupted(ctx, r.lastObstacle())
+		return nil, interrupted(ctx, cmp.Or(r.lastObstacle(), errUnsent))
 	}
 	expiresAt := deadline.Add(time.Duration(r.clockOffset.Load())).UnixMilli()
 	message.Headers = append(slices.DeleteFunc(slices.Clone(message.Headers), isOwnHeader),
@@ -164,6 +169,9 @@ func (c *Client) call(ctx context.Context, deadline time.Time, config RequestCon
 		case <-ctx.Done():
 			if last := delivery.lastError(); errors.Is(last, ErrNotFound) {
 				return nil, interrupted(ctx, last)
+			}
+			if !isClosed(delivery.Done()) {
+				return nil, interrupted(ctx, errUnsent)
 			}
 			return nil, interrupted(ctx, nil)
 		}
@@ -193,7 +201,7 @@ func interrupted(ctx context.Context, obstacle error) error {
 }
 
 func noReply(obstacle error) error {
-	timeout := transient("REQUEST_TIMED_OUT", "no reply arrived; check that the queue's workers are running")
+	timeout := transient("REQUEST_TIMED_OUT", "no reply arrived; check that the queue is not paused, that its workers are running, and that their handler returns a reply")
 	return fmt.Errorf("%w: %w", context.DeadlineExceeded, cmp.Or(obstacle, error(timeout)))
 }
 

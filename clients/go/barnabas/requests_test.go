@@ -49,3 +49,18 @@ func TestRequestsContinueAfterTheReplyTopicIsRecreated(t *testing.T) {
 	check(t, client.DeleteTopic(t.Context(), topic+".replies"))
 	serveOneRequest(t, client, "b")
 }
+
+func TestAStoppingWorkerAcceptsARequestWhoseReplyIsStuck(t *testing.T) {
+	client := barnabastest.Start(t, "auto.create.topics.enable=false").Client(t)
+	check(t, client.CreateTopic(t.Context(), "jobs", barnabas.TopicConfig{Partitions: 1}))
+	request := barnabas.Message{Topic: "jobs", Headers: []barnabas.Header{{Key: "barnabas.reply.to", Value: []byte("missing")}}}
+	must(must(client.NewProducer(barnabas.ProducerConfig{})).SendSync(t.Context(), request))
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	config := barnabas.QueueConfig{Topics: []string{"jobs"}, DropFailed: true, ShutdownTimeout: 4 * time.Second}
+	// Serve fails if it leaves the record unfinished.
+	check(t, client.Serve(ctx, config, func(context.Context, *barnabas.Record) ([]byte, error) {
+		stop()
+		return []byte("approved"), nil
+	}))
+}

@@ -31,8 +31,9 @@ def test_cancelled_calls_leave_no_thread() -> None:
     async def main() -> None:
         async with aio.Client(UNREACHABLE) as client:
             calls = [client.request("jobs", "a", timeout=TIMEOUT, require_worker=True) for _ in range(50)]
+            others = [client.admin.list_topics(timeout=TIMEOUT), client.ping(TIMEOUT)]
             with pytest.raises(asyncio.TimeoutError):
-                await asyncio.wait_for(asyncio.gather(*calls, client.admin.list_topics(timeout=TIMEOUT)), 0.3)
+                await asyncio.wait_for(asyncio.gather(*calls, *others), 0.3)
             await asyncio.get_running_loop().shutdown_default_executor()
             until(lambda: not {one for one in threading.enumerate() if one.name.startswith("barnabas")} - before)
 
@@ -60,3 +61,25 @@ def test_requests_continue_after_the_reply_topic_is_recreated(barnabas_client: C
         barnabas_client.admin.delete_topic(f"{topic}.replies")
         barnabas_client.admin.create_topic(f"{topic}.replies", exist_ok=True)
         assert barnabas_client.request(topic, "d", timeout=TIMEOUT).text == "d"
+
+
+def test_a_worker_that_is_closed_accepts_a_request_whose_reply_is_stuck(topic: str) -> None:
+    runs: list[str | None] = []
+
+    def charge(request: Record) -> str:
+        runs.append(request.text)
+        return "approved"
+
+    with Node(config={"auto.create.topics.enable": "false"}) as node, Client(node.address) as client:
+        for name in (topic, f"{topic}.dead"):
+            client.admin.create_topic(name, 1)
+        with client.producer() as producer:
+            producer.send(topic, "first", key="card", headers={"barnabas.reply.to": "missing"})
+        worker = client.work(topic, charge, retry_backoff=0)
+        until(lambda: bool(runs))
+        worker.close(4)
+        with client.producer() as producer:
+            producer.send(topic, "second", key="card")
+        with client.work(topic, charge, retry_backoff=0):
+            until(lambda: "second" in runs)
+    assert runs == ["first", "second"]

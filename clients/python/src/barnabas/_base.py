@@ -135,7 +135,7 @@ class ClientBase:
 
     async def _reply(self, request: Record, result: object, session: Session) -> None:
         if needs_reply(request, result) and not self._closing:
-            await self._shared_requests().reply(request, result, lambda: session.stopping)
+            await self._shared_requests().reply(request, result, session)
 
     def _flush_at_exit(self) -> None:
         if not self._connection.is_inherited():
@@ -176,8 +176,11 @@ class ClientBase:
     async def _ping(self, timeout: float) -> None:
         self._check_open()
         ping = Ping(self._connection, timeout)
-        await self._wait(ping.monitor, ping.is_finished, timeout)
-        ping.raise_unless_ready()
+        try:
+            await self._wait(ping.monitor, ping.is_finished, timeout)
+            ping.raise_unless_ready()
+        finally:
+            ping.abandoned.set()
 
     async def _join(self) -> None:
         with on_sigterm(self._on_sigterm):
@@ -549,6 +552,8 @@ class TaskBase:
     async def _close(self, timeout: float) -> None:
         if self._session.is_inherited():
             return
+        if timeout is not None:  # The type forbids None, but it has always meant no limit.
+            self._session.hurry_at = min(self._session.hurry_at, time.monotonic() + timeout / 2)
         self.stop()
         if not await self._wait(self._session.monitor, self._session.is_finished, timeout):
             self._session.abort()

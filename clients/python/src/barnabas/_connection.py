@@ -95,13 +95,18 @@ async def in_thread(
     abandoned = threading.Event()
 
     def run() -> Result:
-        _abandoned.set(abandoned)
+        abandon_on(abandoned)
         return operation(*args, **kwargs)
 
     try:
         return await asyncio.to_thread(run)
     finally:
         abandoned.set()
+
+
+def abandon_on(event: threading.Event) -> None:
+    """Makes this thread's calls and retries end once the event is set."""
+    _abandoned.set(event)
 
 
 def _check_abandoned() -> None:

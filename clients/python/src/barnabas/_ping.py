@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from ._connection import Connection, require_positive
+import threading
+
+from ._connection import Connection, abandon_on, require_positive
 from ._monitor import MAX_WAIT, Monitor, start_thread
 from ._status import in_context, make_error
 from .admin import GET_METADATA
@@ -16,6 +18,7 @@ class Ping:
     def __init__(self, connection: Connection, timeout: float) -> None:
         require_positive(timeout=timeout)
         self.monitor = Monitor()
+        self.abandoned = threading.Event()
         self._connection = connection
         self._timeout = min(timeout, MAX_WAIT)
         self._is_finished = False
@@ -33,6 +36,7 @@ class Ping:
         raise in_context(f"Cannot {_WHAT}", failure) if isinstance(failure, BarnabasError) else failure
 
     def _run(self) -> None:
+        abandon_on(self.abandoned)
         try:
             self._connection.retrying(_WHAT, self._timeout, self._attempt)
             self._is_ready = True

@@ -21,6 +21,7 @@ from ._member import LIST_OFFSETS
 from ._monitor import MAX_WAIT, Monitor, Wait, start_thread
 from ._producer import DELIVERY_TIMEOUT, Delivery, ProducerCore, prepare
 from ._reader import Reader, start_position
+from ._session import Session
 from ._status import check, in_context, make_error
 from .admin import GET_METADATA
 from .errors import BarnabasError, ClosedError, NotFoundError, RequestFailedError, SerializationError
@@ -42,7 +43,8 @@ _CLOCK_REFRESH_SECONDS = 600
 _IDLE_SECONDS = 30
 _WORKERS_PRESENT_SECONDS = 1.0
 _WORKERS_ABSENT_SECONDS = 0.1
-_REPLY_CHECK_SECONDS = 5
+_REPLY_PATIENCE_SECONDS = 5
+_REPLY_CHECK_SECONDS = 0.2
 _MAX_MESSAGE_LENGTH = 1000
 _MAX_IDLE_ENTRIES = 64
 
@@ -88,7 +90,8 @@ class _Call:
         problem = f'No reply from queue "{self.queue}" within {self._timeout:g} s'
         if cause is not None:
             return in_context(problem, cause)
-        return make_error("REQUEST_TIMED_OUT", f"{problem}. Check that its workers are running", True)
+        advice = "Check that it is not paused, that its workers are running, and that their handler returns a reply"
+        return make_error("REQUEST_TIMED_OUT", f"{problem}. {advice}", True)
 
     def result(self) -> Record:
         reply = self._outcome
@@ -100,6 +103,12 @@ class _Call:
             raise self.timed_out()  # The coordinator has noticed the deadline just before the caller.
         message = (reply.header(_FAILURE_MESSAGE) or b"").decode(errors="replace")
         raise _failed(self.queue, code.decode(errors="replace"), message, reply)
+
+
+def _unsent() -> BarnabasError:
+    return make_error(
+        "REQUEST_TIMED_OUT", "the request was not acknowledged. Check that the cluster is reachable", True
+    )
 
 
 def _failed(queue: str, code: str, message: str, reply: Record | None = None) -> RequestFailedError:
@@ -272,7 +281,7 @@ class Requests:
             if worker_group is not None:
                 await self._require_worker(call, worker_group)
             if not await wait(reader.monitor, lambda: reader.is_positioned or call.is_settled(), call.time_left()):
-                raise call.timed_out(reader.obstacle)
+                raise call.timed_out(reader.obstacle or _unsent())
             if call.is_settled():
                 return call.result()
             call.expires_at_ms = math.ceil((call.deadline + reader.clock_offset) * 1000)
@@ -287,20 +296,21 @@ class Requests:
             try:
                 delivery.add_done_callback(call.on_sent)
                 await wait(call.monitor, call.is_settled, call.time_left())
-                if not call.is_settled() and isinstance(delivery._last_error(), NotFoundError):
-                    raise call.timed_out(delivery._last_error())
+                if not call.is_settled() and not delivery.done():
+                    error = delivery._last_error()
+                    raise call.timed_out(error if isinstance(error, NotFoundError) else _unsent())
                 return call.result()
             finally:
                 withdraw()
 
-    async def reply(self, request: Record, result: object, is_stopping: Callable[[], bool]) -> None:
+    async def reply(self, request: Record, result: object, worker: Session) -> None:
         """Sends a handler's result. A failure is only a warning, because the handler must not run again."""
         topic = (request.header(_REPLY_TO) or b"").decode(errors="replace")
         headers: dict[str, Data] = {_CORRELATION_ID: request.header(_CORRELATION_ID) or b""}
         try:
             if not isinstance(result, str | bytes | bytearray | memoryview):
                 raise SerializationError(f"the handler returned {type(result).__name__}. Return bytes or str")
-            await self._send_reply(topic, result if isinstance(result, str) else bytes(result), headers, is_stopping)
+            await self._send_reply(topic, result if isinstance(result, str) else bytes(result), headers, worker)
         except (BarnabasError, ValueError) as error:
             self._connection.warn(f'Cannot reply to a request of queue "{request.topic}"', error)
             # After a timeout the reply may have been written, and another record would fare no better.
@@ -308,16 +318,20 @@ class Requests:
                 message = str(error)[:_MAX_MESSAGE_LENGTH].encode(errors="replace")
                 headers |= {_FAILURE_CODE: "REPLY_NOT_SENT", _FAILURE_MESSAGE: message}
                 with suppress(BarnabasError):  # The warning above has the cause.
-                    await self._send_reply(topic, None, headers, is_stopping)
+                    await self._send_reply(topic, None, headers, worker)
 
-    async def _send_reply(self, topic: str, value: Data, headers: Headers, is_stopping: Callable[[], bool]) -> None:
+    async def _send_reply(self, topic: str, value: Data, headers: Headers, worker: Session) -> None:
         delivery, withdraw = await self._send(topic, value, None, headers, time.monotonic() + DELIVERY_TIMEOUT)
+        patient_until = time.monotonic() + _REPLY_PATIENCE_SECONDS
         while not await delivery._wait(self._wait, _REPLY_CHECK_SECONDS):
+            # A worker that is being closed must have time left to accept the record.
+            if time.monotonic() < min(patient_until, worker.hurry_at):
+                continue
             # A caller creates its reply topic before it sends, so one that stays unknown has no reader.
             if isinstance(error := delivery._last_error(), NotFoundError):
                 withdraw()
                 raise in_context(f'Cannot produce to topic "{topic}"', error)
-            if is_stopping():
+            if worker.stopping:
                 raise make_error("REQUEST_TIMED_OUT", "the worker is stopping, and the reply is still unsent", True)
         delivery.result()
 
@@ -344,7 +358,7 @@ class Requests:
                     del self._workers[next(iter(self._workers))]
                 workers = self._workers[call.queue, group] = _Workers(self._connection, call.queue, group)
         if not await self._wait(workers.monitor, partial(workers.is_known, call.began), call.time_left()):
-            raise call.timed_out(workers.obstacle)
+            raise call.timed_out(workers.obstacle or _unsent())
         workers.require()
 
     @contextmanager

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -48,6 +49,8 @@ class Session(ABC):
         self.what = what
         self.monitor = monitor or Monitor()
         self.stopping = False
+        self.hurry_at = math.inf
+        """When half of the timeout of a `close` has passed."""
         self.finished = False
         self.error: BaseException | None = None
         self.is_error_reported = False
