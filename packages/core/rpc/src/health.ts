@@ -94,46 +94,60 @@ export const HealthDefinition = {
 
 type WatchStream = ResponseStream<{ status: ServingStatus }>;
 
-/** The health of a node (named '') and of each of its services. A dynamic service has the health of the node. */
+/**
+ * The health of a node (named '') and of each of its services. A dynamic service has the health of the node.
+ *
+ * Health checks need no credentials. With `hidesDynamicNames`, the list therefore omits dynamic services, and while any
+ * exists, every name that one could have is reported alike.
+ */
 export class Health {
   readonly service: ServiceRegistration;
   readonly #statuses: Map<string, ServingStatus>;
-  readonly #watchers = new Map<WatchStream, string>();
+  readonly #watchers = new Map<WatchStream, { readonly name: string; status: ServingStatus }>();
   #dynamicNames: ReadonlySet<string> = new Set();
 
   constructor(
     services: readonly string[],
     private readonly dynamic?: DynamicServices,
+    private readonly hidesDynamicNames = false,
   ) {
     this.#statuses = new Map(['', ...services].map((name) => [name, NOT_SERVING]));
     const openMethods = Object.values(HealthDefinition.methods).map(({ name }) => name);
     const registration = service(HealthDefinition, {
       check: async (request) => ({ status: await this.#check(request.service) }),
       watch: (request, stream) => this.#watch(request.service, stream),
-      list: async () => ({ statuses: this.#statuses }),
+      list: async () => ({ statuses: this.#list() }),
     });
     this.service = { ...registration, openMethods };
-    dynamic?.watch((names) => this.#setDynamicNames(new Set(names)));
+    dynamic?.watch((names) => {
+      this.#dynamicNames = new Set(names);
+      this.#notify();
+    });
   }
 
   set(name: string, serving: boolean): void {
-    const status = serving ? SERVING : NOT_SERVING;
-    this.#update(name, status);
-    if (name === '') for (const dynamicName of this.#dynamicNames) this.#update(dynamicName, status);
+    this.#statuses.set(name, serving ? SERVING : NOT_SERVING);
+    this.#notify();
   }
 
-  #setDynamicNames(names: ReadonlySet<string>): void {
-    for (const name of this.#dynamicNames) if (!names.has(name)) this.#update(name, SERVICE_UNKNOWN);
-    this.#dynamicNames = names;
-    for (const name of names) this.#update(name, this.#statuses.get('') ?? NOT_SERVING);
+  #statusOf(name: string): ServingStatus {
+    const isDynamic = this.hidesDynamicNames
+      ? this.#dynamicNames.size > 0 && !isBuiltInService(name)
+      : this.#dynamicNames.has(name);
+    return this.#statuses.get(name) ?? (isDynamic ? this.#statuses.get('') : undefined) ?? SERVICE_UNKNOWN;
   }
 
-  #update(name: string, status: ServingStatus): void {
-    if (this.#statuses.get(name) === status) return;
-    if (status === SERVICE_UNKNOWN) this.#statuses.delete(name);
-    else this.#statuses.set(name, status);
+  #list(): Map<string, ServingStatus> {
+    const names = [...this.#statuses.keys(), ...(this.hidesDynamicNames ? [] : this.#dynamicNames)];
+    return new Map(names.map((name) => [name, this.#statusOf(name)]));
+  }
+
+  #notify(): void {
     for (const [stream, watched] of this.#watchers) {
-      if (watched === name) stream.write({ status });
+      const status = this.#statusOf(watched.name);
+      if (status === watched.status) continue;
+      watched.status = status;
+      stream.write({ status });
     }
   }
 
@@ -144,17 +158,18 @@ export class Health {
   }
 
   async #check(name: string): Promise<ServingStatus> {
-    if (!this.#statuses.has(name) && !isBuiltInService(name)) await this.dynamic?.refresh();
-    const status = this.#statuses.get(name);
-    if (status !== undefined) return status;
+    if (this.#statusOf(name) === SERVICE_UNKNOWN && !isBuiltInService(name)) await this.dynamic?.refresh();
+    const status = this.#statusOf(name);
+    if (status !== SERVICE_UNKNOWN) return status;
     throw new BarnabasError('RESOURCE_NOT_FOUND', `This node does not serve a service named ${name}`, {
       service: name,
     });
   }
 
   #watch(name: string, stream: WatchStream): void {
-    this.#watchers.set(stream, name);
+    const status = this.#statusOf(name);
+    this.#watchers.set(stream, { name, status });
     stream.handle({ onMessage() {}, onClose: () => this.#watchers.delete(stream) });
-    stream.write({ status: this.#statuses.get(name) ?? SERVICE_UNKNOWN });
+    stream.write({ status });
   }
 }

@@ -103,14 +103,10 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
     if (connection === undefined) return call;
     restoreLongDeadline(call);
     const route = routesByPath.get(path);
-    const metered = new MeteredCall(
-      call,
-      route ?? present(dynamicRoute, 'the route of a served path'),
-      connection,
-      limits,
-    );
+    const served = route ?? present(dynamicRoute, 'the route of a served path');
+    const metered = new MeteredCall(call, served, connection, limits);
     if (route === undefined && dynamicServices !== undefined)
-      metered.precondition = rejectionOf.bind(undefined, dynamicServices, path);
+      metered.precondition = () => rejectionOf(dynamicServices, path, call, admission, served);
     return metered;
   };
   const server = new Server({
@@ -146,7 +142,8 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   if (acceptsPlaintext) secure = server.createConnectionInjector(serverCredentials(tls));
 
   const names = options.services.map((service) => service.definition.fullName);
-  const health = new Health(names, dynamicServices);
+  const { authenticator, principalOf } = options.identity ?? {};
+  const health = new Health(names, dynamicServices, (authenticator ?? principalOf) !== undefined);
   const open: DispatchOptions = { interceptors: [], logger, onFault: options.onFault };
   const guarded: DispatchOptions = { ...open, interceptors: options.interceptors ?? [] };
   const routes = [
@@ -314,10 +311,28 @@ function registrationOf(services: DynamicServices): ServiceRegistration {
   };
 }
 
-function rejectionOf(services: DynamicServices, path: string) {
+/** Authenticates first, so that a caller without credentials cannot learn which services exist. */
+function rejectionOf(
+  services: DynamicServices,
+  path: string,
+  call: BaseCall,
+  admission: ListenerAdmission,
+  route: Route,
+) {
   const convert = (response: RawResponse | undefined) => response && wireStatusOf(response);
-  const routed = services.route(path.slice(1));
-  return routed instanceof Promise ? routed.then(convert) : convert(routed);
+  const reject = (error: unknown) => toWireStatus(route.classify(error));
+  const findMethod = () => {
+    const routed = services.route(path.slice(1));
+    return routed instanceof Promise ? routed.then(convert) : convert(routed);
+  };
+  try {
+    const admitted = admission
+      .call(call.stream.session, () => peerFacts({ call }, call.getPeer()))
+      .admit(() => call.metadata.get('authorization')[0] as string | undefined);
+    return admitted === undefined ? findMethod() : admitted.then(findMethod, reject);
+  } catch (error) {
+    return reject(error);
+  }
 }
 
 function dynamicHandler(route: Route, { limits, admission }: RouteParts) {
