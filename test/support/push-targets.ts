@@ -17,6 +17,8 @@ export class HttpReceiver {
   readonly received: Pushed[] = [];
   /** While set, every request gets this status, as from a proxy without a backend. */
   proxyStatus: number | undefined;
+  /** While set, no request gets a response. */
+  isFrozen = false;
   #server: http.Server | undefined;
 
   private constructor(
@@ -42,6 +44,7 @@ export class HttpReceiver {
       const chunks: Buffer[] = [];
       request.on('data', (chunk: Buffer) => chunks.push(chunk));
       request.on('end', () => {
+        if (this.isFrozen) return;
         if (this.proxyStatus !== undefined || request.method !== 'POST')
           return void response.writeHead(this.proxyStatus ?? 405).end();
         const pushed = { body: Buffer.concat(chunks).toString(), headers: request.headers, atMs: performance.now() };

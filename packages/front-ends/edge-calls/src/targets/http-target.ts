@@ -39,10 +39,8 @@ export class HttpTarget implements Target {
   }
 
   async probe(kind: ProbeKind): Promise<TargetResponse> {
-    if (kind === 'request') {
-      const response = await this.#call('OPTIONS', { headers: {}, body: Buffer.alloc(0), timeoutMs: PROBE_TIMEOUT_MS });
-      return response.code === 'DEADLINE_EXCEEDED' ? { ...response, outcome: 'stalled' } : response;
-    }
+    if (kind === 'request')
+      return this.#call('OPTIONS', { headers: {}, body: Buffer.alloc(0), timeoutMs: PROBE_TIMEOUT_MS });
     try {
       (await this.connector.connect()).destroy();
       return CONNECTED;
@@ -84,7 +82,7 @@ export class HttpTarget implements Target {
       const fail = (error: Error): void =>
         abort(isConnected ? connectionFailure('interrupted', error.message.trim()) : notConnected(error));
       const timer = this.time.timers.after(timeoutMs, () =>
-        abort(timedOut(isConnected ? 'overloaded' : 'unreachable', timeoutMs)),
+        abort(timedOut(isConnected ? 'stalled' : 'unreachable', timeoutMs)),
       );
       this.#requests.add(request);
       request.on('socket', () => (isConnected = true));
