@@ -4,7 +4,9 @@ import { writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import path from 'node:path';
 import type { BarnabasClient, PushTarget } from '@barnabas/client';
+import { MiB } from '@barnabas/common';
 import * as grpc from '@grpc/grpc-js';
+import { Writer } from 'protobufjs';
 import { certify } from '../support/certificates.js';
 import { link } from '../support/mirrors.js';
 import { addressOf, metric, Nodes, readAll, reservePort, until } from '../support/nodes.js';
@@ -100,6 +102,20 @@ test.each(['stopped', 'behind a proxy'])('a target that is down (%s) uses up no 
   expect(target.attempts).toEqual(numbered(50).map((value) => `${value}#1`));
 });
 
+test('a frozen HTTP target, which still accepts connections, uses up no attempts', async () => {
+  const target = await receiver();
+  await subscribe('frozen', { url: target.url, timeoutMs: 500 }, { deliveryCountLimit: 1 });
+  await untilState('frozen', 'RUNNING');
+  target.isFrozen = true;
+  await send('frozen', 'a');
+  await untilState('frozen', 'TARGET_DOWN');
+  target.isFrozen = false;
+  target.stop();
+  await target.start();
+  await untilEmpty('frozen');
+  expect(target.attempts).toEqual(['a#1']);
+});
+
 test('a record that crashes the target becomes a dead letter, and no other does', async () => {
   const done = new Set<string>();
   const target = await receiver(({ body }, response) => {
@@ -185,12 +201,20 @@ test("a registered service gets its calls with the caller's metadata, and no oth
         );
       });
     expect(await call(Buffer.from([10, 1, 97]))).toEqual(Buffer.from([10, 1, 97]));
+    // gRPC's default limit, which is above that of other topics.
+    const large = Buffer.from(
+      Writer.create()
+        .uint32(10)
+        .string('a'.repeat(4 * MiB - 5))
+        .finish(),
+    );
+    expect(large.equals((await call(large)) as Buffer)).toBe(true);
     expect(await call(Buffer.alloc(0))).toEqual([grpc.status.NOT_FOUND, 'empty', ['blue User:ANONYMOUS']]);
     for (const method of ['test.Admin/Call', 'test.Echo/../test.Admin/Call'])
       await client.producer().send({ topic: 'test.Echo', value: 'a', headers: { 'barnabas.call.method': method } });
     await untilEmpty('test.Echo');
     const sent = await metric(node, 'barnabas_push_delivery_seconds_count{subscription="test.Echo"}');
-    expect([sent, await deadLetters('test.Echo')]).toEqual([2, ['a', 'a']]);
+    expect([sent, await deadLetters('test.Echo')]).toEqual([3, ['a', 'a']]);
     await expect(calls.deleteSubscription('test.Echo')).rejects.toThrow('belongs to service test.Echo');
   } finally {
     await calls.unregisterService('test.Echo');

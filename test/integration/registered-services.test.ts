@@ -206,7 +206,10 @@ describe('a one-way call', () => {
     ['Orders/Place', order('a'), '', 'UNAUTHENTICATED', /./],
     ['Orders/Place', order('a'), 'reader', 'PERMISSION_DENIED', /WRITE TOPIC shop.Orders/],
     ['Orders/Place', Buffer.from('0a05', 'hex'), 'caller', 'INVALID_ARGUMENT', /not a valid common.Order/],
-    ['Orders/Place', order('a'.repeat(2_000_000)), 'caller', 'RESOURCE_EXHAUSTED', /bytes/],
+    ['Orders/Place', order('a'.repeat(5_000_000)), 'caller', 'RESOURCE_EXHAUSTED', /raise max.message.bytes/],
+    ['Orders/Nothing', order('a'), '', 'UNAUTHENTICATED', /./],
+    ['Orders/Chat', order('a'), '', 'UNAUTHENTICATED', /./],
+    ['Nothing/Place', order('a'), '', 'UNAUTHENTICATED', /./],
     ['Orders/Nothing', order('a'), 'caller', 'UNIMPLEMENTED', /no method Nothing/],
   ])('of %s fails (%#)', async (method, request, user, status, details) => {
     expect(await call(method, request, { user })).toMatchObject({ status, details: expect.stringMatching(details) });
@@ -295,6 +298,27 @@ describe('a one-way call', () => {
     expect((await Promise.all(mixed)).map(({ status }) => status)).toEqual(keys.map(() => 'OK'));
     expect(await recordsOf('shop.Once')).toHaveLength(5);
   });
+});
+
+it('does not reveal its services through health checks, which need no credentials', async () => {
+  const health = stub(HealthDefinition);
+  expect(await health.check({ service: 'shop.Nothing' })).toEqual(await health.check({ service: 'shop.Orders' }));
+  const listed = await new Promise<Buffer | undefined>((resolve) =>
+    grpc.makeUnaryRequest('/grpc.health.v1.Health/List', same, same, Buffer.alloc(0), (_, bytes) => resolve(bytes)),
+  );
+  expect([listed?.includes('barnabas.v1.LogService'), listed?.includes('shop.')]).toEqual([true, false]);
+});
+
+it('is not registered on a compacted topic', async () => {
+  await as('admin')
+    .admin()
+    .createTopics([{ name: 'compacted', configs: { 'cleanup.policy': 'compact' } }]);
+  await until(() =>
+    register('Compacted', { topic: 'compacted', validateOnly: true }).then(
+      () => false,
+      (error: Error) => error.message.includes('is compacted'),
+    ),
+  );
 });
 
 it('rejects a streaming call that has sent nothing', async () => {

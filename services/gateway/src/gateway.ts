@@ -283,6 +283,7 @@ class GatewayRole implements Gateway {
       callers,
       accessAt: options.accessAt ?? (() => ({})),
       hosts: [config['http.host'], ...config['console.allowed.hosts']],
+      messageMaxBytes: config['message.max.bytes'],
       localServer: () => this.#localServer,
       services: () => this.services,
       follow: (publisher) => this.#follower.addPublisher(publisher),

@@ -33,6 +33,7 @@ export function makeCalls(
     environment,
     callers,
     localServer,
+    messageMaxBytes: edge.messageMaxBytes,
     store,
     destinations: new DestinationGuard(allowed, resolve),
     image: () => present(image, 'the metadata'),

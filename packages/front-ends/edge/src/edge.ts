@@ -33,6 +33,8 @@ export interface EdgeParts {
   readonly accessAt: (listener: NamedAddress) => Partial<PortAccess>;
   /** The host names that HTTP clients may use, in addition to IP addresses and localhost. */
   readonly hosts: readonly string[];
+  /** The gateway's message.max.bytes, which applies to topics without a limit of their own. */
+  readonly messageMaxBytes: number;
   /** The node's services, for an edge that calls them as part of the node. */
   readonly services: () => readonly ServiceRegistration[];
   /** Subscribes to all metadata changes, from the beginning. Call it only while the edge is being constructed. */

@@ -7,5 +7,5 @@ export type { Admitted, CallerAccess, HttpCaller, PortAccess, SessionStore } fro
 /** Topics that edges of all nodes share. */
 export { CALLS_TOPIC, importSubject, isSystemTopic, SCHEMAS_TOPIC, SQL_TOPIC } from '@barnabas/metadata';
 /** For edges that follow the metadata log. */
-export { isMirror, requireSupport, Tenants } from '@barnabas/metadata';
+export { effectiveTopicValue, isMirror, requireSupport, Tenants } from '@barnabas/metadata';
 export type { MetadataImage, MetadataPublisher } from '@barnabas/metadata';

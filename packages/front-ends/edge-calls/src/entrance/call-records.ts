@@ -88,8 +88,16 @@ const CONVENTIONAL: Partial<Record<ErrorName, StatusName>> = {
   RESOURCE_NOT_FOUND: 'FAILED_PRECONDITION',
 };
 
+const TOO_LARGE_REMEDY =
+  ". The call was not stored. Send a smaller request, or raise max.message.bytes of the service's topic and of its dead letter topic.";
+
 /** A caller would take NOT_FOUND or ABORTED for the response of the service itself, so a transient error is UNAVAILABLE. */
 export function responseOfError(error: BarnabasError): RawResponse {
   const status = CONVENTIONAL[error.errorName] ?? (error.retriable ? 'UNAVAILABLE' : error.status);
-  return { status, details: error.message, trailers: [['barnabas-error-code', Buffer.from(error.errorName)]] };
+  const remedy = error.errorName === 'MESSAGE_TOO_LARGE' ? TOO_LARGE_REMEDY : '';
+  return {
+    status,
+    details: remedy ? error.message.replace(/\.?$/, remedy) : error.message,
+    trailers: [['barnabas-error-code', Buffer.from(error.errorName)]],
+  };
 }

@@ -1,12 +1,12 @@
 /** The methods of CallService that manage push subscriptions. */
-import { BarnabasError, errorFromProto, v1 } from '@barnabas/protocol';
+import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import type { Caller, Handlers } from '@barnabas/rpc';
 import type { CallParts } from '../definitions/call-parts.js';
 import { ownerOf, subscriptionRecord } from '../definitions/definitions.js';
 import type { Definitions } from '../definitions/definitions.js';
-import { deadLetterTopicOf } from './owner-rights.js';
 import type { Access } from './owner-rights.js';
+import { createMissingTopics, deadLetterTopicFor, raisedLimitOf } from './queue-topics.js';
 import { checkTarget, subscriptionValue, withDefaults } from './subscription-settings.js';
 
 export type PushStatus = Pick<v1.DescribedPushSubscription, 'state' | 'problem'>;
@@ -86,25 +86,19 @@ export function subscriptionHandlers(
 }
 
 /** Creates missing topics with the caller's rights: the queue's own only if the cluster creates topics automatically. */
-async function createTopics(topic: string, caller: Caller, { image, localServer }: CallParts): Promise<void> {
-  const isMissing = (name: string): boolean => image().topics.named(name) === undefined;
-  const deadLetters = deadLetterTopicOf(topic);
+async function createTopics(topic: string, caller: Caller, parts: CallParts): Promise<void> {
+  const { image, localServer } = parts;
   const admitted = localServer()?.open({ ...caller, identity: undefined });
   if (admitted === undefined) return;
   try {
-    if (isMissing(topic)) {
+    if (image().topics.named(topic) === undefined) {
       const request = v1.GetMetadataRequest.create({ topics: [topic], allowAutoTopicCreation: true });
       const { topics } = await admitted.channel.client(v1.MetadataServiceDefinition).getMetadata(request);
       const error = topics[0]?.error;
       if (error !== undefined && error.code !== v1.ErrorCode.LEADER_NOT_AVAILABLE)
         throw new BarnabasError('INVALID_REQUEST', `Topic ${topic} does not exist. Create it first.`);
     }
-    if (isMissing(deadLetters)) {
-      const request = v1.CreateTopicsRequest.create({ topics: [{ name: deadLetters }] });
-      const { results } = await admitted.channel.client(v1.AdminServiceDefinition).createTopics(request);
-      const error = results[0]?.error;
-      if (error !== undefined && error.code !== v1.ErrorCode.TOPIC_ALREADY_EXISTS) throw errorFromProto(error);
-    }
+    await createMissingTopics(admitted.channel, image(), [deadLetterTopicFor(topic, raisedLimitOf(topic, parts))]);
   } finally {
     admitted.connector.close();
   }

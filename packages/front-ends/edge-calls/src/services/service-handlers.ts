@@ -16,7 +16,7 @@ import { cannotRegister, checkChange, planService } from './service-plan.js';
 import type { ServicePlan } from './service-plan.js';
 import { findFiles, storeFiles } from './service-schemas.js';
 import type { ServicePlans } from './service-schemas.js';
-import { checkTopic, createTopics } from './service-topics.js';
+import { checkCleanupPolicies, checkTopic, createTopics } from './service-topics.js';
 
 type ServiceHandlers = Pick<
   Handlers<typeof v1.CallServiceDefinition>,
@@ -98,6 +98,7 @@ async function register(
   );
   const earlier = current && (await planOf(current, plans));
   if (earlier !== undefined) checkChange(plan, earlier);
+  checkCleanupPolicies(plan.settings, image());
   if (target !== undefined) await checkTarget(target, parts);
 
   const decideWith = (schemaId: number) => (definitions: Definitions) => {
@@ -112,7 +113,7 @@ async function register(
     const registry = channel.client(v1.SchemaServiceDefinition);
     await store.read(decideWith(current?.schemaId ?? 0));
     const foundId = await findFiles(registry, topic, files);
-    const hasNewTopics = await createTopics(channel, image(), { topic, partitions, validateOnly });
+    const hasNewTopics = await createTopics(channel, parts, { topic, partitions, validateOnly });
     const { value, changed, signingSecret } = validateOnly
       ? (await store.read(decideWith(foundId ?? 0))).answer
       : await store.change(decideWith(await storeFiles(registry, topic, files)));

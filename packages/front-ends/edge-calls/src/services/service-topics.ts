@@ -1,14 +1,20 @@
 /** The three topics of a registered service: its calls, their dead letters and their replies. */
-import { isSystemTopic } from '@barnabas/edge/local-server';
+import { KiB, MiB } from '@barnabas/common';
+import { effectiveTopicValue, isSystemTopic } from '@barnabas/edge/local-server';
 import type { MetadataImage } from '@barnabas/edge/local-server';
 import { errorFromProto, REPLY_TOPIC_CONFIGS, replyTopicOf, v1 } from '@barnabas/protocol';
 import { topicNameProblem } from '@barnabas/protocol/topic-name';
 import type { Channel } from '@barnabas/rpc';
+import type { CallParts } from '../definitions/call-parts.js';
 import type { Definitions } from '../definitions/definitions.js';
 import { deadLetterTopicOf } from '../push/owner-rights.js';
+import { createMissingTopics, deadLetterTopicFor, raisedLimitOf } from '../push/queue-topics.js';
 import { cannotRegister } from './service-plan.js';
 
 const KEY_INDEX = 'key.index.enable';
+const DEFAULT_MESSAGE_MAX_BYTES = 1_048_588;
+/** gRPC's default limit of a message, and space for the key and the headers. */
+const GRPC_MESSAGE_BYTES = 4 * MiB + 64 * KiB;
 
 const topicsOf = (topic: string): readonly string[] => [topic, deadLetterTopicOf(topic), replyTopicOf(topic)];
 
@@ -31,33 +37,46 @@ export function checkTopic({ name, topic }: v1.RegisteredService, { services, su
   }
 }
 
+/** Throws INVALID_REQUEST if one of the topics exists and is compacted. */
+export function checkCleanupPolicies({ name, topic }: v1.RegisteredService, image: MetadataImage): void {
+  const compacted = topicsOf(topic).find(
+    (one) =>
+      image.topics.named(one) !== undefined && effectiveTopicValue(image, one, 'cleanup.policy').includes('compact'),
+  );
+  if (compacted === undefined) return;
+  throw cannotRegister(
+    name,
+    `topic ${compacted} is compacted, which discards records with the same key. Set its cleanup.policy to delete, or give the service another topic.`,
+  );
+}
+
 /** Creates the missing topics with the channel's rights. Returns whether anything is, or would be, changed. */
 export async function createTopics(
   channel: Channel,
-  image: MetadataImage,
+  parts: Pick<CallParts, 'image' | 'messageMaxBytes'>,
   { topic, partitions, validateOnly }: { topic: string; partitions: number; validateOnly: boolean },
 ): Promise<boolean> {
-  const admin = channel.client(v1.AdminServiceDefinition);
+  const [admin, image] = [channel.client(v1.AdminServiceDefinition), parts.image()];
   const replies = replyTopicOf(topic);
+  // A limit that an operator has chosen is kept.
+  const limits = [parts.messageMaxBytes, effectiveTopicValue(image, '', 'max.message.bytes')];
+  const grpcBytes = limits.every((one) => one === DEFAULT_MESSAGE_MAX_BYTES) ? GRPC_MESSAGE_BYTES : undefined;
+  const maxBytes = image.topics.named(topic) === undefined ? grpcBytes : raisedLimitOf(topic, parts);
   const topics = [
-    // A cluster's default of compaction would discard calls with the same key.
-    { name: topic, partitions: partitions === 0 ? undefined : partitions, configs: { 'cleanup.policy': 'delete' } },
-    { name: deadLetterTopicOf(topic), configs: { 'cleanup.policy': 'delete' } },
-    { name: replies, partitions: 1, configs: { 'cleanup.policy': 'delete', ...REPLY_TOPIC_CONFIGS } },
-  ].filter(({ name }) => image.topics.named(name) === undefined);
-  const results: { readonly error?: v1.Error | undefined }[] = [];
-  if (topics.length > 0)
-    results.push(...(await admin.createTopics(v1.CreateTopicsRequest.create({ topics, validateOnly }))).results);
-  if (image.topics.named(replies) !== undefined && image.configs.topics.get(replies)?.get(KEY_INDEX) !== 'true') {
-    const ops = Object.entries(REPLY_TOPIC_CONFIGS).map(([key, value]) => ({
-      key,
-      value,
-      type: v1.AlterConfigOpType.SET,
-    }));
-    const resources = [{ resource: { type: v1.ConfigResourceType.TOPIC, name: replies }, ops }];
-    results.push(...(await admin.incrementalAlterConfigs({ resources, validateOnly })).results);
-  }
-  for (const { error } of results)
-    if (error !== undefined && error.code !== v1.ErrorCode.TOPIC_ALREADY_EXISTS) throw errorFromProto(error);
-  return results.length > 0;
+    { name: topic, partitions: partitions === 0 ? undefined : partitions, maxBytes },
+    deadLetterTopicFor(topic, maxBytes),
+    { name: replies, partitions: 1, maxBytes: grpcBytes, configs: REPLY_TOPIC_CONFIGS },
+  ];
+  const hasNewTopics = await createMissingTopics(channel, image, topics, validateOnly);
+  if (image.topics.named(replies) === undefined || image.configs.topics.get(replies)?.get(KEY_INDEX) === 'true')
+    return hasNewTopics;
+  const ops = Object.entries(REPLY_TOPIC_CONFIGS).map(([key, value]) => ({
+    key,
+    value,
+    type: v1.AlterConfigOpType.SET,
+  }));
+  const resources = [{ resource: { type: v1.ConfigResourceType.TOPIC, name: replies }, ops }];
+  const { results } = await admin.incrementalAlterConfigs({ resources, validateOnly });
+  if (results[0]?.error !== undefined) throw errorFromProto(results[0].error);
+  return true;
 }

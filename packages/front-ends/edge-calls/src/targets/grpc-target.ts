@@ -133,7 +133,7 @@ export class GrpcTarget implements Target {
     const stream = session.request(headers);
     if ((stream.id ?? 0) > MAX_STREAM_ID) this.#retire(connection);
     return new Promise((resolve) => {
-      const content = new ResponseBody(request.mayKeep);
+      const content = new ResponseBody(request.mayKeep, PREFIX_BYTES);
       let httpStatus = 0;
       /** Names and values alternate. A response without messages has its status in the headers. */
       let trailers: readonly string[] = [];

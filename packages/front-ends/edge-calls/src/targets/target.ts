@@ -9,11 +9,11 @@ export type Outcome =
   | 'final'
   /** The target failed to process the record. */
   | 'retry'
-  /** The target asked for fewer calls, or timed out. */
+  /** The target asked for fewer calls, or reported a timeout. */
   | 'overloaded'
   /** The status that a proxy also returns when the target behind it is down. */
   | 'unavailable'
-  /** The call timed out, and the whole connection may be dead. */
+  /** The call timed out, and the whole connection or the target may be dead. */
   | 'stalled'
   /** The connection or stream broke after the record was sent. */
   | 'interrupted'
@@ -83,10 +83,14 @@ export class ResponseBody {
   #chunks: Buffer[] = [];
   #bytes = 0;
 
-  constructor(private readonly mayKeep: TargetRequest['mayKeep']) {}
+  /** `framingBytes` do not count towards the size limit. */
+  constructor(
+    private readonly mayKeep: TargetRequest['mayKeep'],
+    private readonly framingBytes = 0,
+  ) {}
 
   get isTooLarge(): boolean {
-    return this.#bytes > MAX_RESPONSE_BYTES;
+    return this.#bytes > MAX_RESPONSE_BYTES + this.framingBytes;
   }
 
   add(chunk: Buffer): void {
