@@ -26,7 +26,7 @@ const MAX_REQUEST_CALLS = 100;
 const RESPONSE_MS = 1_000;
 
 export class CallWriter {
-  readonly #pending = new Map<Caller, Pending[][]>();
+  #pending = new Map<Caller, Pending[][]>();
 
   constructor(private readonly parts: Pick<CallParts, 'environment' | 'localServer'>) {}
 
@@ -46,7 +46,8 @@ export class CallWriter {
 
   #flush(): void {
     const requests = [...this.#pending.values()].flat();
-    this.#pending.clear();
+    // After clear(), the map's old table would keep the calls alive until a full garbage collection.
+    this.#pending = new Map();
     for (const calls of requests) void this.#produce(calls, undefined);
   }
 
