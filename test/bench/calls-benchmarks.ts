@@ -13,12 +13,10 @@ import { reservePort } from '../support/ports.js';
 import { Subject } from './barnabas.js';
 import { median } from './measure.js';
 import { atLeast } from './result-table.js';
-import type { Bench, Row } from './result-table.js';
+import type { Bench } from './result-table.js';
 
-const LOADS = [
-  { name: 'one-way calls', method: '/bench.Calls/Send', goal: 0.5 },
-  { name: 'calls with replies', method: '/bench.Calls/Ask', goal: 0.3 },
-] as const;
+const ONE_WAY = '/bench.Calls/Send';
+const WITH_REPLY = '/bench.Calls/Ask';
 
 const protoOf = (name: string): string => `
   syntax = "proto3";
@@ -59,10 +57,11 @@ export async function benchCalls({ rows, directory, scale }: Bench): Promise<voi
     return JSON.parse(await nextLine()) as Measured;
   };
   const target = await nextLine();
-  const proxy = fork(path.join(__dirname, 'bare-proxy.js'), [target, ...LOADS.map(({ method }) => method)]);
+  const proxy = fork(path.join(__dirname, 'bare-proxy.js'), [target, ONE_WAY, WITH_REPLY]);
   const [port] = (await once(proxy, 'message')) as [number];
   const subject = await Subject.start(directory, { name: 'calls-node' });
-  const compare = async ({ name, method, goal }: (typeof LOADS)[number], condition = ''): Promise<Row> => {
+  /** Adds a row, and returns its ratio to the proxy. */
+  const compare = async (name: string, method: string, goal: number): Promise<number> => {
     const round = async (seconds: number): Promise<{ readonly bare: Measured; readonly own: Measured }> => ({
       bare: await measure(`127.0.0.1:${port}`, method, seconds),
       own: await measure(subject.server.bootstrap, method, seconds),
@@ -73,19 +72,21 @@ export async function benchCalls({ rows, directory, scale }: Bench): Promise<voi
     const ratios = rounds.map(({ bare, own }) => own.rate / bare.rate);
     const medianOf = (side: 'bare' | 'own', figure: keyof Measured): number =>
       Math.round(median(rounds.map((one) => one[side][figure])));
-    return {
-      name: name + condition,
+    rows.add({
+      name,
       value: medianOf('own', 'rate'),
       unit: 'calls/s',
       note: `${median(ratios).toFixed(2)} × a bare proxy (${rangeOf(ratios)}); p99 ${medianOf('own', 'p99')} ms, the proxy's ${medianOf('bare', 'p99')} ms`,
-      goal: atLeast(median(ratios), goal, `${goal} ×`),
-    };
+      goal: atLeast(median(ratios), goal, `${goal.toFixed(2)} ×`),
+    });
+    return median(ratios);
   };
   try {
     await register(subject, 'bench', target);
-    for (const load of LOADS) rows.add(await compare(load));
+    const alone = await compare('one-way calls', ONE_WAY, 0.5);
+    await compare('calls with replies', WITH_REPLY, 0.3);
     await addDeadTarget(subject, Math.ceil(WAITING_CALLS * Math.min(1, scale)));
-    rows.add(await compare(LOADS[0], ', beside the backlog of a dead target'));
+    await compare('one-way calls beside the backlog of a dead target', ONE_WAY, 0.9 * alone);
   } finally {
     ends.stdin.end();
     proxy.disconnect();

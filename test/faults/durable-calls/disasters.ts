@@ -59,6 +59,7 @@ export async function runDisasters(dataDir: string): Promise<boolean> {
     const { anomalies, duplicates } = check({ acknowledged, arrived, storedIds: [], deadLetters: [] });
     const repeated = arrived.filter((line) => line.includes(' delivered-')).length;
     if (repeated > 0) problems.push(`${name}: ${repeated} calls that had been delivered were delivered again`);
+    if (duplicates > 0) problems.push(`${name}: ${duplicates} calls were delivered twice`);
     problems.push(...anomalies.map((anomaly) => `${name}: ${anomaly}`));
     console.log(`${name}: ${waiting.length} waiting calls, ${arrived.length} deliveries, ${duplicates} duplicates`);
   };

@@ -134,6 +134,7 @@ export async function runOutage({ dataDir, outageMs, isShort }: OutageOptions): 
 
     const stored = (await readLog(client, SERVICE)).flatMap(({ headers }) => headers);
     const storedIds = stored.filter(({ key }) => key === REQUEST_HEADERS.callId).map(({ value }) => String(value));
+    if (storedIds.length === 0) problems.push('no stored call has the id of an idempotency key');
     const deadLetters = (await readLog(client, `${SERVICE}.dead`)).map(({ headers }) =>
       headers.map(({ key, value }) => `${key}=${String(value)}`).join(' '),
     );
