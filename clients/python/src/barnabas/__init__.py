@@ -2,6 +2,7 @@
 
 from . import aio
 from ._producer import Delivery
+from ._requests import RequestFailedError
 from .admin import Admin, GroupLag, PartitionDescription, PartitionLag, TopicDescription
 from .client import Client, Consumer, Producer, Task
 from .errors import (
@@ -16,7 +17,6 @@ from .errors import (
     NotFoundError,
     RecordTooLargeError,
     Reject,
-    RequestFailedError,
     Retry,
     SerializationError,
     UnavailableError,

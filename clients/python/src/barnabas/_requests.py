@@ -24,7 +24,7 @@ from ._reader import Reader, start_position
 from ._session import Session
 from ._status import check, in_context, make_error
 from .admin import GET_METADATA
-from .errors import BarnabasError, ClosedError, NotFoundError, RequestFailedError, SerializationError
+from .errors import BarnabasError, ClosedError, NotFoundError, SerializationError
 from .records import Data, Headers, Record, RecordMetadata
 from .v1 import log_service_pb2 as logs
 from .v1 import share_service_pb2 as shares
@@ -47,6 +47,17 @@ _REPLY_PATIENCE_SECONDS = 5
 _REPLY_CHECK_SECONDS = 0.2
 _MAX_MESSAGE_LENGTH = 1000
 _MAX_IDLE_ENTRIES = 64
+
+
+class RequestFailedError(BarnabasError):
+    """A request has failed, and will not be delivered again. Its `code` is "REQUEST_FAILED"."""
+
+    failure_code: str
+    """The handler's own code, or REJECTED, DELIVERY_LIMIT_REACHED, REPLY_NOT_SENT or NO_WORKER."""
+    failure_message: str
+    """The handler's message, or a description of the failure."""
+    reply: Record | None
+    """The reply that reported the failure. None with NO_WORKER."""
 
 
 def needs_reply(request: Record, result: object) -> bool:

@@ -2,11 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from .records import Record
-
 _MAX_RETRY_DELAY = 7 * 86_400
 
 
@@ -76,17 +71,6 @@ class IncompleteReadError(BarnabasError):
 
 class UnavailableError(BarnabasError):
     """A transient failure lasted longer than the timeout. A write may or may not have been applied."""
-
-
-class RequestFailedError(BarnabasError):
-    """A request has failed, and will not be delivered again. Its `code` is "REQUEST_FAILED"."""
-
-    failure_code: str
-    """The handler's own code, or REJECTED, DELIVERY_LIMIT_REACHED, REPLY_NOT_SENT or NO_WORKER."""
-    failure_message: str
-    """The handler's message, or a description of the failure."""
-    reply: Record | None
-    """The reply that reported the failure. None with NO_WORKER."""
 
 
 class ClosedError(BarnabasError):
