@@ -149,6 +149,13 @@ const GRPC_CHANGES: Readonly<Record<string, object>> = {
   RenewDelegationToken: { tokenId: 'token-none' },
   ExpireDelegationToken: { tokenId: 'token-none' },
 };
+/** Brokers do not serve these. */
+const GATEWAY_CHANGES: Readonly<Record<string, object>> = {
+  PutPushSubscription: { subscription: { name: 'pushed' } },
+  DeletePushSubscription: { name: 'pushed' },
+  RegisterService: { service: { name: 'shop.Orders' } },
+  UnregisterService: { name: 'shop.Orders' },
+};
 const READS =
   /^(describe|list|get|fetch|find|read|lookup|check|explain|watch|summarize|metadata$|offsetForLeaderEpoch$)|Describe$/i;
 /** Producers and group members. Execute and ReportConnectEvent have tests of their own. */
@@ -173,13 +180,14 @@ test.each(['gateway', 'broker'] as const)(
           method,
         })),
       );
-    for (const [name, request] of Object.entries(GRPC_CHANGES)) {
+    for (const [name, request] of Object.entries({ ...GRPC_CHANGES, ...GATEWAY_CHANGES })) {
       const { service, key, method } = methods.find(
         (candidate) => candidate.method.name === name,
       ) as (typeof methods)[number];
       const client = channel.client(service) as unknown as Record<string, (message: unknown) => unknown>;
       const message = (method.requestType as unknown as { create(base: object): unknown }).create(request);
-      calls[name] = [name.replace('Incremental', ''), () => client[key]?.(message)];
+      const isServed = role === 'gateway' || !(name in GATEWAY_CHANGES);
+      calls[name] = [isServed ? name.replace('Incremental', '') : null, () => client[key]?.(message)];
     }
     const changing = methods
       .map(({ method }) => method.name)
@@ -217,6 +225,11 @@ test('each change in the console writes one audit record', async () => {
     'elect-leaders': ['ElectLeaders', {}],
     mirrors: ['AlterMirrors', { link: 'none', topics: [], action: 'pause' }],
     redrive: ['RedriveDeadLetters', { group: 'queue' }],
+    'redrive-letters': ['RedriveDeadLetters', { group: 'queue', selection: 'all' }],
+    'discard-letters': ['DiscardDeadLetters', { group: 'queue', selection: 'all' }],
+    'pause-queue': ['PauseShareGroup', { group: 'queue', paused: true }],
+    'limit-queue': ['AlterShareGroupConfig', { group: 'queue', maxRecordsPerSecond: 5 }],
+    'filter-queue': ['AlterShareGroupConfig', { group: 'queue', filter: { keyPrefix: 'eu-' } }],
     'reset-queue': ['AlterShareGroupOffsets', { group: 'queue', to: 'latest' }],
     'delete-queue': ['DeleteShareGroups', { group: 'queue' }],
     sql: ['CreateStream', { sql: "CREATE STREAM paged (a INTEGER) WITH (topic='kept')" }],
