@@ -3,8 +3,7 @@
  * state-machine/election-metrics.ts.
  */
 import type { Metrics } from '@barnabas/common';
-import { NO_LEADER } from '@barnabas/metadata';
-import type { MetadataImage, PartitionImage } from '@barnabas/metadata';
+import type { MetadataImage } from '@barnabas/metadata';
 import type { RaftStatus } from '@barnabas/raft';
 import type { ControllerRuntime } from './state-machine/controller-runtime.js';
 
@@ -23,19 +22,21 @@ export function registerMetrics(metrics: Metrics, runtime: ControllerRuntime): v
     brokers(image, true),
   );
   sample('global_topic_count', 'Topics in the cluster (GlobalTopicCount).', (image) => image.topics.size);
-  sample('global_partition_count', 'Partitions in the cluster (GlobalPartitionCount).', (image) =>
-    partitions(image, () => true),
+  sample(
+    'global_partition_count',
+    'Partitions in the cluster (GlobalPartitionCount).',
+    (image) => image.topics.index.size,
   );
   sample('offline_partitions_count', 'Partitions without a leader (OfflinePartitionsCount).', (image) =>
-    partitions(image, ({ leader }) => leader === NO_LEADER),
+    image.topics.index.count('leaderless'),
   );
   sample(
     'preferred_replica_imbalance_count',
     'Partitions not led by their preferred leader (PreferredReplicaImbalanceCount).',
-    (image) => partitions(image, ({ leader, replicas }) => leader !== replicas[0]),
+    (image) => image.topics.index.count('notPreferred'),
   );
   sample('reassigning_partitions', 'Partitions that are being reassigned (ReassigningPartitions).', (image) =>
-    partitions(image, ({ addingReplicas, removingReplicas }) => addingReplicas.length + removingReplicas.length > 0),
+    image.topics.index.count('reassigning'),
   );
   sample(
     'healing_problems',
@@ -82,10 +83,4 @@ export function registerMetrics(metrics: Metrics, runtime: ControllerRuntime): v
 
 function brokers(image: MetadataImage, fenced: boolean): number {
   return [...image.brokers.values()].filter((broker) => broker.fenced === fenced).length;
-}
-
-function partitions(image: MetadataImage, counts: (partition: PartitionImage) => boolean): number {
-  let sum = 0;
-  for (const topic of image.topics.values()) sum += topic.partitions.filter(counts).length;
-  return sum;
 }

@@ -5,7 +5,7 @@ import { changesBetween } from './changes.js';
 import type { ImageChanges } from './changes.js';
 import { MetadataDelta } from './delta.js';
 import { emptyImage } from './image.js';
-import type { MetadataImage } from './image.js';
+import type { MetadataImage, PartitionImage } from './image.js';
 import { SnapshotLoader, snapshotChunks, snapshotRecords } from './snapshot.js';
 import { plainImage } from './test-kit/plain-image.js';
 import { randomRecords } from './test-kit/random-records.js';
@@ -53,6 +53,73 @@ test('the metadata image does not depend on how its records are split into delta
       expect(plainImage(applyInPieces(records, cuts))).toEqual(plainImage(applyInPieces(records, [])));
     }),
   );
+});
+
+test('the index agrees with a scan of the image, however the records are split into deltas', () => {
+  const conditions = {
+    leaderless: ({ leader }: PartitionImage) => leader === -1,
+    underReplicated: ({ isr, replicas }: PartitionImage) => isr.length < replicas.length,
+    withOfflineReplicas: ({ offlineReplicas }: PartitionImage) => offlineReplicas.length > 0,
+    reassigning: (one: PartitionImage) => [...one.addingReplicas, ...one.removingReplicas].length > 0,
+    notPreferred: ({ leader, replicas }: PartitionImage) => leader !== replicas[0],
+  };
+  fc.assert(
+    fc.property(runs, fc.array(fc.nat(), { maxLength: 10 }), (records, cuts) => {
+      const { topics } = applyInPieces(records, cuts);
+      const { index } = topics;
+      const all = [...topics.values()].flatMap((topic) =>
+        topic.partitions.map((partition, number) => ({ topic, number, partition })),
+      );
+      const count = (matches: (one: PartitionImage) => boolean) => all.filter((at) => matches(at.partition)).length;
+      expect(index.size).toBe(all.length);
+      for (const condition of Object.keys(conditions) as (keyof typeof conditions)[]) {
+        const expected = all.filter(({ partition }) => conditions[condition](partition));
+        expect([...index.partitionsWith(condition)]).toEqual(expected);
+        expect([...index.topicsWith(condition)]).toEqual([...new Set(expected.map(({ topic }) => topic))]);
+        expect(index.count(condition)).toBe(expected.length);
+      }
+      for (const id of new Set([0, 1, 2, 3, ...all.flatMap(({ partition }) => partition.replicas)])) {
+        const own = (matches: (one: PartitionImage) => boolean) =>
+          count((one) => one.replicas.includes(id) && matches(one));
+        expect(index.ofBroker(id)).toEqual({
+          replicas: own(() => true),
+          removing: own((one) => one.removingReplicas.includes(id)),
+          catchingUp: own(
+            (one) =>
+              conditions.underReplicated(one) &&
+              !conditions.reassigning(one) &&
+              ![...one.isr, ...one.offlineReplicas].includes(id),
+          ),
+          leaders: own((one) => one.leader === id),
+          preferred: own((one) => one.replicas[0] === id),
+          displaced: own((one) => one.replicas[0] === id && one.leader !== id),
+        });
+      }
+    }),
+  );
+});
+
+test('partitions in equal states share one object, also after a change and after a snapshot', () => {
+  const each = (recordOf: (partition: number) => internal.MetadataRecord['record']) =>
+    Array.from({ length: 100 }, (_, partition) => ({ record: recordOf(partition) }));
+  const records: internal.MetadataRecord[] = [
+    { record: { $case: 'topic', topic: { name: 'a', topicId: 'a' } } },
+    ...each((partition) => ({
+      $case: 'partition',
+      partition: internal.PartitionRecord.create({ topicId: 'a', partition, replicas: [1, 2], isr: [1, 2], leader: 1 }),
+    })),
+    ...each((partition) => ({
+      $case: 'partitionChange',
+      partitionChange: { topicId: 'a', partition, leader: 2, isr: { ids: [2] } },
+    })),
+  ];
+  const statesOf = (image: MetadataImage) => [...new Set(image.topics.named('a')?.partitions)];
+  const [created, ...others] = statesOf(applyInPieces(records.slice(0, 101), []));
+  expect(others).toEqual([]);
+  expect(created?.isr).toBe(created?.replicas);
+  const changed = applyInPieces(records, [101, 150]);
+  expect(statesOf(changed)).toMatchObject([{ leader: 2, isr: [2], partitionEpoch: 1 }]);
+  expect(statesOf(applyInPieces([...snapshotRecords(changed)], []))).toHaveLength(1);
 });
 
 test('applying a metadata delta never modifies the base image (DEL1)', () => {

@@ -26,6 +26,8 @@ import type {
   TopicImage,
 } from './image.js';
 import { mirrorPartitionOf, mirrorTopicOf } from './mirror-records.js';
+import type { PartitionIndexUpdate } from './partition-index.js';
+import { sharedList, sharedPartition } from './shared-partitions.js';
 import { collisionKey } from './topic-name.js';
 
 type Body = NonNullable<internal.MetadataRecord['record']>;
@@ -54,6 +56,7 @@ export class MetadataDelta implements ImageChanges {
   readonly #touchedBrokers = new Set<number>();
   readonly #touchedTopicConfigs = new Set<string>();
   readonly #touchedBrokerConfigs = new Set<string>();
+  #indexUpdate: PartitionIndexUpdate | undefined;
   #applied: readonly TopicChange[] | undefined;
 
   constructor(readonly base: MetadataImage) {
@@ -116,6 +119,10 @@ export class MetadataDelta implements ImageChanges {
       controllerState: this.#controllerState,
       ...(this.#recovery && { recovery: this.#recovery }),
     };
+  }
+
+  get #index(): PartitionIndexUpdate {
+    return (this.#indexUpdate ??= this.base.topics.index.update());
   }
 
   #replayBody(body: Body): void {
@@ -233,7 +240,8 @@ export class MetadataDelta implements ImageChanges {
   }
 
   #replayRemoveTopic({ topicId }: internal.RemoveTopicRecord): void {
-    const { name } = present(this.#topics.byId.get(topicId), 'the topic of a record', { topicId });
+    const { name, partitions } = this.#draft(topicId);
+    for (const partition of partitions) this.#index.count(topicId, partition, -1);
     const key = collisionKey(name);
     this.#topics = new TopicsImage(
       this.#topics.byId.delete(topicId),
@@ -257,21 +265,29 @@ export class MetadataDelta implements ImageChanges {
       count: partitions.length,
     });
     const { leader, leaderEpoch, partitionEpoch } = record;
-    partitions.push({
-      replicas: [...record.replicas],
-      isr: [...record.isr],
+    const state = {
+      replicas: sharedList(record.replicas),
+      isr: sharedList(record.isr),
       leader,
       leaderEpoch,
       partitionEpoch,
-      addingReplicas: [...record.addingReplicas],
-      removingReplicas: [...record.removingReplicas],
-      eligibleLeaderReplicas: [...record.eligibleLeaderReplicas],
-      lastKnownElr: [...record.lastKnownElr],
-      offlineReplicas: [...record.offlineReplicas],
-      ...lostReplicasOf(record.lostReplicas),
-      ...(record.uncleanLeaderEpoch !== undefined && { uncleanLeaderEpoch: record.uncleanLeaderEpoch }),
-      ...mirrorPartitionOf(record.mirror),
-    });
+      addingReplicas: sharedList(record.addingReplicas),
+      removingReplicas: sharedList(record.removingReplicas),
+      eligibleLeaderReplicas: sharedList(record.eligibleLeaderReplicas),
+      lastKnownElr: sharedList(record.lastKnownElr),
+      offlineReplicas: sharedList(record.offlineReplicas),
+    };
+    const { lostReplicas, uncleanLeaderEpoch, mirror } = record;
+    const isPlain = lostReplicas.length === 0 && uncleanLeaderEpoch === undefined && mirror === undefined;
+    const whole = isPlain
+      ? state
+      : {
+          ...state,
+          ...lostReplicasOf(lostReplicas),
+          ...(uncleanLeaderEpoch !== undefined && { uncleanLeaderEpoch }),
+          ...mirrorPartitionOf(mirror),
+        };
+    partitions.push(this.#indexed(record.topicId, whole));
   }
 
   #replayPartitionChange(record: internal.PartitionChangeRecord): void {
@@ -280,35 +296,42 @@ export class MetadataDelta implements ImageChanges {
       topicId: record.topicId,
       partition: record.partition,
     });
-    const replicas = record.replicas?.ids ?? partition.replicas;
-    const isr = record.isr?.ids ?? partition.isr;
+    const replicas = listOf(record.replicas, partition.replicas);
+    const isr = listOf(record.isr, partition.isr);
     const leader = record.leader ?? partition.leader;
     assert(leader === NO_LEADER || replicas.includes(leader), "the leader must be one of the partition's replicas", {
       topicId: record.topicId,
       partition: record.partition,
       leader,
     });
-    const next: PartitionImage = {
+    let next: PartitionImage = {
       replicas,
       isr,
       leader,
       leaderEpoch:
         record.leader === undefined ? partition.leaderEpoch : (record.leaderEpoch ?? partition.leaderEpoch + 1),
       partitionEpoch: partition.partitionEpoch + 1,
-      addingReplicas: record.addingReplicas?.ids ?? partition.addingReplicas,
-      removingReplicas: record.removingReplicas?.ids ?? partition.removingReplicas,
-      eligibleLeaderReplicas: record.eligibleLeaderReplicas?.ids ?? partition.eligibleLeaderReplicas,
-      lastKnownElr: record.lastKnownElr?.ids ?? partition.lastKnownElr,
-      offlineReplicas: record.offlineReplicas?.ids ?? partition.offlineReplicas,
-      ...(record.lostReplicas === undefined
-        ? withLost(partition.lostReplicas)
-        : lostReplicasOf(record.lostReplicas.replicas)),
-      ...(record.mirror === undefined
-        ? partition.mirror && { mirror: partition.mirror }
-        : mirrorPartitionOf(record.mirror)),
+      addingReplicas: listOf(record.addingReplicas, partition.addingReplicas),
+      removingReplicas: listOf(record.removingReplicas, partition.removingReplicas),
+      eligibleLeaderReplicas: listOf(record.eligibleLeaderReplicas, partition.eligibleLeaderReplicas),
+      lastKnownElr: listOf(record.lastKnownElr, partition.lastKnownElr),
+      offlineReplicas: listOf(record.offlineReplicas, partition.offlineReplicas),
     };
+    // A spread would make every state larger, and slower to build, so only the few that need one get it.
+    if (record.lostReplicas !== undefined) next = { ...next, ...lostReplicasOf(record.lostReplicas.replicas) };
+    else if (partition.lostReplicas !== undefined) next = { ...next, lostReplicas: partition.lostReplicas };
+    if (record.mirror !== undefined) next = { ...next, ...mirrorPartitionOf(record.mirror) };
+    else if (partition.mirror !== undefined) next = { ...next, mirror: partition.mirror };
     const uncleanLeaderEpoch = leadsWithLoss(next) ? next.leaderEpoch : partition.uncleanLeaderEpoch;
-    partitions[record.partition] = uncleanLeaderEpoch === undefined ? next : { ...next, uncleanLeaderEpoch };
+    if (uncleanLeaderEpoch !== undefined) next = { ...next, uncleanLeaderEpoch };
+    this.#index.count(record.topicId, partition, -1);
+    partitions[record.partition] = this.#indexed(record.topicId, next);
+  }
+
+  /** Adds a new state to the index, and returns the object to store for it. */
+  #indexed(topicId: string, state: PartitionImage): PartitionImage {
+    this.#index.count(topicId, state, 1);
+    return sharedPartition(state, this.#index.size);
   }
 
   #draft(topicId: string): TopicDraft {
@@ -316,7 +339,7 @@ export class MetadataDelta implements ImageChanges {
     if (existing !== undefined) return existing;
     const topic = present(this.#topics.byId.get(topicId), 'the topic of a record', { topicId });
     const { name, partitions, mirror } = topic;
-    const draft = { id: topicId, name, previous: topic, partitions: [...partitions], mirror };
+    const draft = { id: topic.id, name, previous: topic, partitions: partitions.slice(), mirror };
     this.#drafts.set(topicId, draft);
     return draft;
   }
@@ -359,14 +382,18 @@ export class MetadataDelta implements ImageChanges {
   }
 
   #finishTopics(): readonly TopicChange[] {
+    if (this.#drafts.size === 0 && this.#topics === this.base.topics) return [];
     const changes: TopicChange[] = [];
     let { byId } = this.#topics;
     for (const { id, name, previous, partitions, mirror } of this.#drafts.values()) {
-      const topic: TopicImage = { id, name, partitions, ...(mirror && { mirror }) };
+      // An array that has grown has spare capacity, and its copy has none.
+      const exact = partitions.length === previous?.partitions.length ? partitions : partitions.slice();
+      const topic: TopicImage = mirror ? { id, name, partitions: exact, mirror } : { id, name, partitions: exact };
       byId = byId.set(id, topic);
       changes.push({ topic, previous });
     }
-    this.#topics = new TopicsImage(byId, this.#topics.idsByName, this.#topics.namesByCollisionKey);
+    const { idsByName, namesByCollisionKey } = this.#topics;
+    this.#topics = new TopicsImage(byId, idsByName, namesByCollisionKey, this.#index.finish(byId));
     return changes;
   }
 }
@@ -402,6 +429,13 @@ export function configResourceOf(record: internal.ConfigRecord): ConfigResource 
         },
       );
   }
+}
+
+function listOf(
+  changed: { readonly ids: readonly number[] } | undefined,
+  current: readonly number[],
+): readonly number[] {
+  return changed === undefined ? current : sharedList(changed.ids);
 }
 
 /** True from an unclean election until the leader has confirmed it. */

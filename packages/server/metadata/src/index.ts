@@ -39,3 +39,4 @@ export type { QuotaKey } from './config/quota-config.js';
 export { acceptsRequestSeries, requestScope } from './request-scope.js';
 export { MAX_SCRUB_PROBLEMS, reportedScrub, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics, scrubKeys } from './scrub.js';
 export * from './partition-growth.js';
+export type { BrokerPartitions, PartitionAt, PartitionCondition, PartitionIndex } from './partition-index.js';

@@ -3,7 +3,7 @@
  * partition-change.ts.
  */
 import { supports } from '@barnabas/metadata';
-import type { ConfiguredBroker, MetadataImage, PartitionImage, TopicImage } from '@barnabas/metadata';
+import type { ConfiguredBroker, MetadataImage, PartitionAt, PartitionImage, TopicImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import { brokerStatesOf } from './broker-states.js';
 import type { BrokerStates } from './broker-states.js';
@@ -13,12 +13,7 @@ import { changePartition, changeRecord } from './partition-change.js';
 import type { PartitionEvent } from './partition-change.js';
 import { TopicRules } from './topic-rules.js';
 
-/** A partition with its topic and number. */
-export interface PartitionAt {
-  readonly topic: TopicImage;
-  readonly number: number;
-  readonly partition: PartitionImage;
-}
+export type { PartitionAt };
 
 /** Computes changes to the partitions of one image, caching the lookups that they share. */
 export class PartitionElections {

@@ -6,17 +6,9 @@ import type { KafkaBrokers, KafkaMetadata, KafkaNode } from './cluster-view.js';
 /** `own` is the local broker, if it has a Kafka listener. */
 export function knownMetadata(source: Pick<MetadataSource, 'image'>, own?: KafkaBrokers['own']): KafkaMetadata {
   const partitionsOf = (topic: string) => source.image.topics.named(topic)?.partitions ?? [];
-  let counted: { readonly topics: MetadataImage['topics']; readonly entries: number } | undefined;
   return {
     clusterId: () => source.image.clusterId,
-    entries() {
-      const { topics } = source.image;
-      if (counted?.topics === topics) return counted.entries;
-      let entries = 0;
-      for (const { partitions } of topics.values()) entries += 1 + partitions.length;
-      counted = { topics, entries };
-      return entries;
-    },
+    entries: () => source.image.topics.size + source.image.topics.index.size,
     topicName: (topicId) => source.image.topics.withId(topicId)?.name,
     leaderOf(topic, partition) {
       const found = partitionsOf(topic)[partition];
