@@ -22,13 +22,6 @@ export function parsePartitionKey(key: PartitionKey): TopicPartitionId {
   return { topicId: key.slice(0, separator), partition: Number(key.slice(separator + 1)) };
 }
 
-/** Orders by topic id, then by partition. */
-function comparePartitionKeys(one: PartitionKey, other: PartitionKey): number {
-  const [a, b] = [parsePartitionKey(one), parsePartitionKey(other)];
-  if (a.topicId !== b.topicId) return a.topicId < b.topicId ? -1 : 1;
-  return a.partition - b.partition;
-}
-
 /** Partitions, each with the member epoch at which it was assigned to its owner. */
 export type OwnedPartitions = ReadonlyMap<PartitionKey, number>;
 
@@ -69,18 +62,23 @@ export function fromOwnedTopicPartitions(topics: readonly internal.GroupTopicPar
   return owned;
 }
 
+/** Sorted by topic id, then by partition. */
 function groupByTopic(
   keys: Iterable<PartitionKey>,
   epochOf: (key: PartitionKey) => number | undefined,
 ): internal.GroupTopicPartitions[] {
-  const topics = new Map<string, internal.GroupTopicPartitions>();
-  for (const key of [...keys].sort(comparePartitionKeys)) {
-    const { topicId, partition } = parsePartitionKey(key);
-    const topic = topics.get(topicId) ?? { topicId, partitions: [], assignmentEpochs: [] };
-    topics.set(topicId, topic);
-    topic.partitions.push(partition);
+  const sorted = Array.from(keys, (key) => ({ key, id: parsePartitionKey(key) })).sort(({ id: one }, { id: other }) => {
+    if (one.topicId !== other.topicId) return one.topicId < other.topicId ? -1 : 1;
+    return one.partition - other.partition;
+  });
+  const topics: internal.GroupTopicPartitions[] = [];
+  for (const { key, id } of sorted) {
+    let topic = topics.at(-1);
+    if (topic?.topicId !== id.topicId)
+      topics.push((topic = { topicId: id.topicId, partitions: [], assignmentEpochs: [] }));
+    topic.partitions.push(id.partition);
     const epoch = epochOf(key);
     if (epoch !== undefined) topic.assignmentEpochs.push(epoch);
   }
-  return [...topics.values()];
+  return topics;
 }

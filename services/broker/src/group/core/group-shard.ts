@@ -26,7 +26,7 @@ import type { DescribedGroup, GroupImage, GroupState } from './state/group-image
 import { JOINING_EPOCH, STATIC_LEAVING_EPOCH } from './state/group-image.js';
 import { deleteGroup, describeGroup, listGroups } from './group-admin.js';
 import type { ListedGroup } from './group-admin.js';
-import { heartbeat, wakeOthers, removeMember } from './consumer/heartbeat.js';
+import { heartbeat, wakeOthers, removeMembers } from './consumer/heartbeat.js';
 import type { HeartbeatRequest, HeartbeatResponse } from './consumer/heartbeat-request.js';
 import { MemberTimers } from './consumer/member-timers.js';
 import { commitOffsets, deleteOffsets, expireOffsets, fetchOffsets, forgetTopics } from './offsets/offsets.js';
@@ -41,6 +41,7 @@ import { Plan, replayInto } from './state/decision-plan.js';
 import type { Decision } from './state/decision-plan.js';
 import { AffectedGroups } from './affected-groups.js';
 import { possiblePredecessors } from './consumer/reconnection.js';
+import { Rebalances } from './rebalances.js';
 import type { GroupRecord } from './state/record.js';
 import type { GroupSettings } from './settings.js';
 import { describeAsGroup } from './streams/streams-description.js';
@@ -56,6 +57,7 @@ import type { AssignmentContext } from './consumer/target-assignment.js';
 export class GroupShard {
   readonly #groups = new Map<string, GroupImage>();
   readonly #patterns = new PatternTable();
+  readonly #rebalances: Rebalances;
   readonly #timers: MemberTimers;
   readonly #classic: ClassicGroups;
   readonly #streams: StreamsGroups;
@@ -64,9 +66,10 @@ export class GroupShard {
   #nextOffsetCheck = -Infinity;
 
   constructor(private readonly settings: GroupSettings) {
+    this.#rebalances = new Rebalances(settings.maxSmallGroupSize);
     this.#timers = new MemberTimers(settings);
     this.#classic = new ClassicGroups(settings, this.#groups);
-    this.#streams = new StreamsGroups(settings, this.#groups);
+    this.#streams = new StreamsGroups(settings, this.#groups, this.#rebalances);
   }
 
   get size(): number {
@@ -156,13 +159,13 @@ export class GroupShard {
     if (request.memberEpoch === JOINING_EPOCH) {
       this.#checkKind(request.groupId, 'partitions');
       // Before the decision, which rejects a static member until its predecessor has gone.
-      for (const memberId of possiblePredecessors(this.#groups.get(request.groupId), request)) {
+      for (const memberId of possiblePredecessors(this.#groups.get(request.groupId), request, this.#timers)) {
         this.#timers.suspect(request.groupId, memberId, now.monotonicMs);
       }
       // Delete any state left from when this was a streams group.
       plan.add(...streamsTombstones(request.groupId, this.#groups.get(request.groupId)?.streams));
     }
-    const response = heartbeat(plan, request, now, this.#context(image));
+    const response = heartbeat(plan, request, now, this.#context(image, now));
     const isMember = this.#groups.get(request.groupId)?.members.has(request.memberId) === true;
     // Nothing would release the entry of an unknown member that leaves.
     if (isMember || request.memberEpoch >= 0) this.#timers.promise(request);
@@ -270,28 +273,38 @@ export class GroupShard {
 
   /** When `tick` is next due, in monotonic milliseconds. */
   get wakeAt(): number {
-    const { wakeAt: classicAt } = this.#classic;
-    return Math.min(this.#timers.nextDeadline ?? Infinity, classicAt, this.#streams.wakeAt, this.#nextOffsetCheck);
+    const groupsAt = Math.min(this.#classic.wakeAt, this.#streams.wakeAt, this.#rebalances.wakeAt);
+    return Math.min(this.#timers.nextDeadline ?? Infinity, groupsAt, this.#nextOffsetCheck);
   }
 
   /**
-   * Removes members that have timed out. Call it again until it returns no decisions. A member remains due until the
+   * Removes members that have timed out, and computes deferred assignments. Call it again until it returns no decisions. A member remains due until the
    * records that remove it are replayed.
    */
   tick(now: Now, image: MetadataImage): readonly Decision<void>[] {
     const decisions: Decision<void>[] = [];
     const plan = new Plan(this.#groups);
+    const context = this.#context(image, now);
+    const due = this.#rebalances.expire(now.monotonicMs);
+    const expired = new Map<string, Set<string>>();
     for (const { groupId, memberId, isReplaced } of this.#timers.expire(now.monotonicMs)) {
       const member = plan.find(groupId)?.members.get(memberId);
       if (member === undefined) continue;
       if (isReplaced === true && member.instanceId !== '') {
         // Its partitions are kept for the successor, as if it had left.
         const leave = { groupId, memberId, memberEpoch: STATIC_LEAVING_EPOCH, incarnation: member.incarnation };
-        heartbeat(plan, leave, now, this.#context(image));
+        heartbeat(plan, leave, now, context);
         this.#timers.renewSession(groupId, memberId, now.monotonicMs);
-      } else removeMember(plan, groupId, memberId, now, this.#context(image));
+      } else expired.set(groupId, (expired.get(groupId) ?? new Set<string>()).add(memberId));
     }
-    decisions.push(plan.decide(undefined), ...this.#classic.tick(now), this.#streams.tick(now, image));
+    for (const [groupId, memberIds] of expired) removeMembers(plan, groupId, memberIds, now, context);
+    for (const groupId of due) {
+      const { members, epoch, targetEpoch } = plan.group(groupId);
+      if (members.size === 0 || epoch === targetEpoch) continue;
+      refreshTarget(plan, groupId, 'none', context);
+      wakeOthers(plan, groupId, undefined);
+    }
+    decisions.push(plan.decide(undefined), ...this.#classic.tick(now), this.#streams.tick(now, image, due));
     if (now.monotonicMs >= this.#nextOffsetCheck) {
       this.#nextOffsetCheck = now.monotonicMs + this.settings.offsetsRetentionCheckIntervalMs;
       decisions.push(this.#expireOffsets(now, image));
@@ -376,7 +389,8 @@ export class GroupShard {
     return sources;
   }
 
-  #context(image: MetadataImage): AssignmentContext {
-    return { settings: this.settings, patterns: this.#patterns, image };
+  #context(image: MetadataImage, now?: Now): AssignmentContext {
+    const { settings } = this;
+    return { settings, patterns: this.#patterns, image, rebalances: this.#rebalances, nowMs: now?.monotonicMs };
   }
 }

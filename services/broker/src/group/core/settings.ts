@@ -13,6 +13,8 @@ export interface GroupSettings {
   readonly timeoutsOf?: (groupId: string) => Pick<GroupSettings, 'sessionTimeoutMs' | 'heartbeatIntervalMs'>;
   /** group.consumer.max.size: the maximum number of members in a group. */
   readonly maxSize: number;
+  /** Larger groups combine rebalances (rebalances.ts). Tests lower it. */
+  readonly maxSmallGroupSize?: number | undefined;
   /** group.consumer.assignors: the first is the default. */
   readonly assignors: readonly Assignor[];
   /** offsets.retention.minutes, in milliseconds. */

@@ -49,8 +49,21 @@ export function inOrder(members: readonly AssignorMember[]): AssignorMember[] {
 
 /** The topics that have subscribers, sorted by id. */
 export function topicsInOrder({ members, topics }: AssignorInput): AssignorTopic[] {
-  const wanted = new Set(members.flatMap(({ topicIds }) => [...topicIds]));
+  const wanted = new Set([...new Set(members.map(({ topicIds }) => topicIds))].flatMap((topicIds) => [...topicIds]));
   return [...topics.values()].filter(({ id }) => wanted.has(id)).sort((one, other) => compare(one.id, other.id));
+}
+
+/** Returns a function that lists a topic's subscribers in the given order. Topics with the same ones share one list. */
+export function subscribersByTopic(members: readonly AssignorMember[]): (topicId: string) => readonly AssignorMember[] {
+  // Members with equal subscriptions share one set.
+  const subscriptions = [...new Set(members.map(({ topicIds }) => topicIds))];
+  const lists = new Map<string, readonly AssignorMember[]>();
+  return (topicId) => {
+    const id = subscriptions.map((topicIds) => Number(topicIds.has(topicId))).join('');
+    const list = lists.get(id) ?? members.filter(({ topicIds }) => topicIds.has(topicId));
+    lists.set(id, list);
+    return list;
+  };
 }
 
 /** Throws an InvariantError if the assignment is invalid. */

@@ -8,7 +8,7 @@
  */
 import { partitionKey } from '../../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../../coordinator/core/partition-key.js';
-import { inOrder, topicsInOrder } from './assignor.js';
+import { inOrder, subscribersByTopic, topicsInOrder } from './assignor.js';
 import type { Assignor, AssignorInput, TargetAssignment } from './assignor.js';
 
 export const rangeAssignor: Assignor = {
@@ -16,9 +16,10 @@ export const rangeAssignor: Assignor = {
   assign(input: AssignorInput): TargetAssignment {
     const members = inOrder(input.members);
     const targets = new Map(members.map(({ id }) => [id, new Set<PartitionKey>()]));
+    const subscribersOf = subscribersByTopic(members);
     for (const { id: topicId, partitions } of topicsInOrder(input)) {
-      const subscribers = members.filter(({ topicIds }) => topicIds.has(topicId));
-      for (const [index, { id }] of subscribers.entries()) {
+      const subscribers = subscribersOf(topicId);
+      for (const [index, { id }] of subscribers.slice(0, partitions).entries()) {
         const from = rangeStart(index, subscribers.length, partitions);
         const to = rangeStart(index + 1, subscribers.length, partitions);
         for (let partition = from; partition < to; partition++) targets.get(id)?.add(partitionKey(topicId, partition));

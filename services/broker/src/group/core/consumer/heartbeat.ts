@@ -1,6 +1,6 @@
 /**
  * ConsumerGroupHeartbeat: the single call with which members join, stay alive, acknowledge revocations and leave
- * (KIP-848, KIP-345). It produces a decision and modifies no state.
+ * (KIP-848, KIP-345). It produces a decision and modifies no stored state.
  *
  * Errors: those of heartbeat-request.ts (validation) and member-fencing.ts (UNKNOWN_MEMBER_ID and FENCED_MEMBER_EPOCH:
  * rejoin with no partitions; FENCED_INSTANCE_ID: another member has taken over, so stop); GROUP_MAX_SIZE_REACHED;
@@ -44,7 +44,7 @@ export function heartbeat(
     case LEAVING_EPOCH:
       return leave(plan, request, now, context);
     case STATIC_LEAVING_EPOCH:
-      return leaveTemporarily(plan, request);
+      return leaveTemporarily(plan, request, context);
     case JOINING_EPOCH:
       return join(plan, request, context);
     default:
@@ -52,23 +52,29 @@ export function heartbeat(
   }
 }
 
-/** Removes a member that has left, has timed out, or did not revoke its partitions in time. */
-export function removeMember(
+/** Removes members that have left, have timed out, or did not revoke their partitions in time. */
+export function removeMembers(
   plan: Plan,
   groupId: string,
-  memberId: string,
+  memberIds: Iterable<string>,
   now: Now,
   context: AssignmentContext,
 ): void {
-  plan.add(...memberTombstones(groupId, memberId));
+  const { members, targetEpoch } = plan.group(groupId);
+  const freed = [...memberIds].flatMap((memberId) => {
+    plan.add(...memberTombstones(groupId, memberId));
+    const member = members.get(memberId);
+    return member === undefined ? [] : ownedBy(member);
+  });
   const left = plan.group(groupId);
   if (left.members.size === 0)
     plan.add(groupRecord(left, { epoch: left.epoch + 1, metadataHash: 0, emptySinceMs: now.wallMs }));
   refreshTarget(plan, groupId, left.members.size > 0 ? 'changed' : 'none', context);
-  wakeOthers(plan, groupId, undefined);
+  if (plan.group(groupId).targetEpoch === targetEpoch) wakeWaiting(plan, groupId, freed, context);
+  else wakeOthers(plan, groupId, undefined);
 }
 
-/** Nudges the members whose assignment would change if they sent a heartbeat now. */
+/** After a new target assignment, wakes the members whose assignment would change if they sent a heartbeat now. */
 export function wakeOthers(plan: Plan, groupId: string, except: string | undefined): void {
   const group = plan.group(groupId);
   const isLarge = group.members.size > MAX_MEMBERS_WOKEN_FOR_EPOCH;
@@ -77,9 +83,18 @@ export function wakeOthers(plan: Plan, groupId: string, except: string | undefin
       member.id !== except &&
       member.epoch > 0 &&
       !(isLarge && hasItsTarget(group, member)) &&
-      reconcileMember(group, member, UNKNOWN_OWNERSHIP) !== member,
+      member.state !== 'unrevoked' &&
+      member.epoch !== group.targetEpoch,
   );
   plan.wakeMembers(groupId, affected.map(({ id }) => id).sort());
+}
+
+function wakeWaiting(plan: Plan, groupId: string, freed: readonly PartitionKey[], context: AssignmentContext): void {
+  if (freed.length > 0) plan.wakeMembers(groupId, context.rebalances.waitingFor(groupId, freed));
+}
+
+function ownedBy({ assigned, pendingRevocation }: MemberImage): PartitionKey[] {
+  return [...assigned.keys(), ...pendingRevocation.keys()];
 }
 
 /**
@@ -243,10 +258,15 @@ function settle(
   if (member === undefined) throw fencedUnknownMember(memberId);
   const current = reconcileMember(group, member, report);
   if (current !== member) plan.add(currentAssignmentRecord(groupId, memberId, current));
-  const freed = [...member.assigned.keys(), ...member.pendingRevocation.keys()].some(
-    (key) => !current.assigned.has(key) && !current.pendingRevocation.has(key),
-  );
-  if (freed || group.targetEpoch !== epochBefore) wakeOthers(plan, groupId, memberId);
+  if (current.state === 'unreleased') {
+    const awaited = [...targetOf(group, memberId)].filter((key) => !current.assigned.has(key));
+    context.rebalances.awaits(groupId, memberId, awaited);
+  }
+  if (group.targetEpoch !== epochBefore) wakeOthers(plan, groupId, memberId);
+  else if (current !== member) {
+    const freed = ownedBy(member).filter((key) => !current.assigned.has(key) && !current.pendingRevocation.has(key));
+    wakeWaiting(plan, groupId, freed, context);
+  }
   const after = plan.group(groupId).members.get(memberId) ?? member;
   return buildResponse(request, after, current !== member, context);
 }
@@ -289,12 +309,12 @@ function buildResponse(
 function leave(plan: Plan, request: HeartbeatRequest, now: Now, context: AssignmentContext): HeartbeatResponse {
   const { groupId, memberId } = request;
   validMember(plan.find(groupId), request);
-  removeMember(plan, groupId, memberId, now, context);
+  removeMembers(plan, groupId, [memberId], now, context);
   return leftGroupResponse(memberId, LEAVING_EPOCH);
 }
 
 /** A static member keeps its assignment until its session expires. Partitions pending revocation are released. */
-function leaveTemporarily(plan: Plan, request: HeartbeatRequest): HeartbeatResponse {
+function leaveTemporarily(plan: Plan, request: HeartbeatRequest, context: AssignmentContext): HeartbeatResponse {
   const { groupId, memberId } = request;
   const member = validMember(plan.find(groupId), request);
   if (member.instanceId === '') {
@@ -314,7 +334,7 @@ function leaveTemporarily(plan: Plan, request: HeartbeatRequest): HeartbeatRespo
         assignmentVersion: member.assignmentVersion + 1,
       }),
     );
-    if (member.pendingRevocation.size > 0) wakeOthers(plan, groupId, memberId);
+    wakeWaiting(plan, groupId, [...member.pendingRevocation.keys()], context);
   }
   return leftGroupResponse(memberId, STATIC_LEAVING_EPOCH);
 }

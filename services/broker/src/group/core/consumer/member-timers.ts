@@ -45,6 +45,10 @@ export class MemberTimers {
   readonly #requestedTimeouts = new Map<string, number>();
   /** Sessions of members whose heartbeats a node sends for a Subscribe stream. */
   readonly #relayed = new Set<string>();
+  /** The client of each dynamic member (`clientOf`), by session. */
+  readonly #clients = new Map<string, string>();
+  /** The relayed dynamic members of each client that have not been suspected since their last heartbeat. */
+  readonly #unsuspected = new Map<string, Set<string>>();
   #lastSeen = -Infinity;
 
   constructor(private readonly settings: GroupSettings) {}
@@ -71,12 +75,21 @@ export class MemberTimers {
     const deadline = now + (requested ?? sessionTimeoutMs);
     const relayed = this.#relayed.has(id) && { dueAt: now + heartbeatIntervalMs };
     this.#set({ kind: 'session', groupId, memberId, version: 0, deadline, ...relayed });
+    const client = this.#clients.get(id);
+    if (relayed === false || client === undefined) return;
+    this.#unsuspected.set(client, (this.#unsuspected.get(client) ?? new Set<string>()).add(memberId));
+  }
+
+  /** The dynamic members with this client id and host whose sessions `suspect` may shorten. */
+  unsuspected(groupId: string, client: Client): string[] {
+    return [...(this.#unsuspected.get(clientOf(groupId, client)) ?? [])];
   }
 
   /** The client of a relayed member may have rejoined. The next heartbeat restores the full session. */
   suspect(groupId: string, memberId: string, now: number): void {
     const entry = this.#entries.get(idOf('session', groupId, memberId));
     if (entry?.dueAt === undefined) return;
+    this.#unlist(groupId, memberId);
     const deadline = Math.max(entry.dueAt, now) + REPLACED_GRACE_MS;
     if (deadline < entry.deadline) this.#set({ ...entry, deadline, isReplaced: true });
   }
@@ -86,14 +99,21 @@ export class MemberTimers {
    */
   follow(group: GroupImage | undefined, groupId: string, memberId: string, now: number): void {
     const member = group?.members.get(memberId);
+    const id = idOf('session', groupId, memberId);
+    const client = member?.instanceId === '' ? clientOf(groupId, member) : undefined;
+    const isNewClient = client !== this.#clients.get(id);
+    if (isNewClient) this.#unlist(groupId, memberId);
+    if (client === undefined) this.#clients.delete(id);
+    else this.#clients.set(id, client);
     if (member === undefined) {
-      this.#requestedTimeouts.delete(idOf('session', groupId, memberId));
-      this.#relayed.delete(idOf('session', groupId, memberId));
-      this.#drop(idOf('session', groupId, memberId));
+      this.#requestedTimeouts.delete(id);
+      this.#relayed.delete(id);
+      this.#drop(id);
       this.#drop(idOf('rebalance', groupId, memberId));
       return;
     }
-    if (!this.#entries.has(idOf('session', groupId, memberId))) this.renewSession(groupId, memberId, now);
+    // Only the member's own heartbeat can change its client.
+    if (isNewClient || !this.#entries.has(id)) this.renewSession(groupId, memberId, now);
     this.#followRevocation(groupId, member, now);
   }
 
@@ -128,6 +148,12 @@ export class MemberTimers {
     this.#set({ kind: 'rebalance', groupId, memberId: member.id, version, deadline });
   }
 
+  #unlist(groupId: string, memberId: string): void {
+    const client = this.#clients.get(idOf('session', groupId, memberId)) ?? '';
+    const members = this.#unsuspected.get(client);
+    if (members?.delete(memberId) === true && members.size === 0) this.#unsuspected.delete(client);
+  }
+
   #extendDeadlines(): void {
     for (const entry of [...this.#entries.values()]) {
       this.#set({ ...entry, deadline: entry.deadline + this.settings.sessionTimeoutMs / 2 });
@@ -151,4 +177,10 @@ export class MemberTimers {
 
 function idOf(kind: TimerKind, groupId: string, memberId: string): string {
   return `${kind}\n${groupId}\n${memberId}`;
+}
+
+type Client = Pick<MemberImage, 'clientId' | 'clientHost'>;
+
+function clientOf(groupId: string, { clientId, clientHost }: Client): string {
+  return JSON.stringify([groupId, clientId, clientHost]);
 }

@@ -6,23 +6,23 @@
  */
 import type { GroupImage } from '../state/group-image.js';
 import type { HeartbeatRequest } from './heartbeat-request.js';
+import type { MemberTimers } from './member-timers.js';
 import { descriptionOf, sameSubscription } from '../state/member-description.js';
 
 /** Returns the ids of the members that may be earlier sessions of the joining client. */
-export function possiblePredecessors(group: GroupImage | undefined, request: HeartbeatRequest): string[] {
+export function possiblePredecessors(
+  group: GroupImage | undefined,
+  request: HeartbeatRequest,
+  timers: MemberTimers,
+): string[] {
   if (group === undefined || request.isRelayed !== true || group.members.has(request.memberId)) return [];
   const joining = descriptionOf(undefined, { ...request, ready: [] });
   if (joining.instanceId !== '') {
     const holder = group.staticMembers.get(joining.instanceId);
     return holder === undefined ? [] : [holder];
   }
-  return [...group.members.values()]
-    .filter(
-      (member) =>
-        member.instanceId === '' &&
-        member.clientId === joining.clientId &&
-        member.clientHost === joining.clientHost &&
-        sameSubscription(member, joining),
-    )
-    .map(({ id }) => id);
+  return timers.unsuspected(group.id, joining).filter((memberId) => {
+    const member = group.members.get(memberId);
+    return member !== undefined && sameSubscription(member, joining);
+  });
 }

@@ -7,14 +7,16 @@
  */
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
+import { parsePartitionKey } from '../../../coordinator/core/partition-key.js';
 import { checkAssignment } from '../assignors/assignor.js';
 import type { Assignor, AssignorInput } from '../assignors/assignor.js';
 import { sortedMembers, targetOf } from '../state/group-image.js';
 import type { GroupImage, MemberImage } from '../state/group-image.js';
 import { groupRecord, targetMemberRecord, targetRecord } from '../member-records.js';
 import type { Plan } from '../state/decision-plan.js';
+import type { Rebalances } from '../rebalances.js';
 import type { GroupSettings } from '../settings.js';
-import { resolveSubscriptions } from '../subscription.js';
+import { resolveSubscriptions, subscribesTo } from '../subscription.js';
 import type { PatternTable } from '../subscription.js';
 import { deferUnreadyMoves } from '../assignors/warmup-handover.js';
 import type { Ready } from '../assignors/warmup-handover.js';
@@ -23,6 +25,9 @@ export interface AssignmentContext {
   readonly settings: GroupSettings;
   readonly patterns: PatternTable;
   readonly image: MetadataImage;
+  readonly rebalances: Rebalances;
+  /** In monotonic milliseconds. Undefined for a metadata change. */
+  readonly nowMs: number | undefined;
 }
 
 /** The reason for refreshing the target. */
@@ -31,10 +36,13 @@ export type RefreshReason =
   | 'changed'
   /** The metadata may have changed. */
   | 'look'
-  /** Nothing has changed. The target is refreshed only if an earlier decision was interrupted. */
+  /** Nothing has changed. The target is refreshed only if an earlier decision was interrupted or deferred it. */
   | 'none';
 
-/** Brings the group epoch and target assignment up to date with the members and the metadata. */
+/**
+ * Brings the group epoch and target assignment up to date with the members and the metadata, unless the assignment is
+ * deferred (rebalances.ts). `ready` describes the member whose heartbeat is being handled.
+ */
 export function refreshTarget(
   plan: Plan,
   groupId: string,
@@ -42,9 +50,17 @@ export function refreshTarget(
   context: AssignmentContext,
   ready?: Ready,
 ): void {
-  const { settings, patterns, image } = context;
+  const { settings, patterns, image, rebalances, nowMs } = context;
   const before = plan.group(groupId);
   if (reason === 'none' && before.epoch === before.targetEpoch) return;
+  if (
+    reason !== 'look' &&
+    rebalances.isDeferred(before) &&
+    !(reason === 'changed' && isUrgent(before, context, ready))
+  ) {
+    if (reason === 'changed') plan.add(groupRecord(before, { epoch: before.epoch + 1 }));
+    return;
+  }
   const subscriptions = resolveSubscriptions(before, image, patterns);
   if (reason === 'changed' || subscriptions.hash !== before.metadataHash) {
     plan.add(groupRecord(before, { epoch: before.epoch + 1, metadataHash: subscriptions.hash }));
@@ -69,6 +85,20 @@ export function refreshTarget(
     if (!group.targets.has(id) || !sameSet(target, next)) plan.add(targetMemberRecord(groupId, id, next));
   }
   plan.add(targetRecord(groupId, group.epoch));
+  const partitions = [...input.topics.values()].reduce((sum, topic) => sum + topic.partitions, 0);
+  rebalances.assigned(group, partitions, nowMs);
+}
+
+/** Whether the member is ready to take over a partition, or its target has a topic that it no longer subscribes to. */
+function isUrgent(group: GroupImage, { image, patterns }: AssignmentContext, ready: Ready | undefined): boolean {
+  const member = ready && group.members.get(ready.memberId);
+  if (ready === undefined || member === undefined) return false;
+  const target = targetOf(group, member.id);
+  const topicIds = new Set(Array.from(target, (key) => parsePartitionKey(key).topicId));
+  return (
+    [...ready.partitions].some((key) => !target.has(key)) ||
+    [...topicIds].some((id) => !subscribesTo(member, image.topics.withId(id)?.name ?? '', image, patterns))
+  );
 }
 
 /** The assignor that most members prefer; the first that the broker offers if no member prefers one of those. */

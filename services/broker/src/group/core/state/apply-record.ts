@@ -111,16 +111,19 @@ function applyCurrentAssignment(group: GroupImage, { key, value }: RecordOfType<
     pendingRevocation: fromOwnedTopicPartitions(value.pendingRevocation),
     assignmentVersion: value.assignmentVersion,
   };
-  let owners = before === undefined ? group.owners : withoutOwner(group.owners, before);
+  let owners = before === undefined ? group.owners : withoutOwner(group.owners, before, member);
   for (const owned of ownedBy(member)) for (const partition of owned.keys()) owners = owners.set(partition, member.id);
   return { ...group, members: group.members.set(member.id, member), owners };
 }
 
-function withoutOwner(owners: GroupImage['owners'], member: MemberImage): GroupImage['owners'] {
+/** Frees the member's partitions, except those that it still owns `after` a change. */
+function withoutOwner(owners: GroupImage['owners'], member: MemberImage, after?: MemberImage): GroupImage['owners'] {
   let remaining = owners;
   for (const owned of ownedBy(member)) {
-    for (const partition of owned.keys())
+    for (const partition of owned.keys()) {
+      if (after?.assigned.has(partition) === true || after?.pendingRevocation.has(partition) === true) continue;
       if (remaining.get(partition) === member.id) remaining = remaining.delete(partition);
+    }
   }
   return remaining;
 }

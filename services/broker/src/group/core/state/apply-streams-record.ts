@@ -2,7 +2,7 @@
 import { unreachable } from '@barnabas/common';
 import { memberStateFrom } from './reconciliation.js';
 import type { GroupRecord } from './record.js';
-import { NO_STREAMS } from './streams-image.js';
+import { NO_STREAMS, withMember } from './streams-image.js';
 import type { StreamsImage, StreamsMember } from './streams-image.js';
 import { fromTasks } from './tasks.js';
 
@@ -24,15 +24,11 @@ function applyRecord(image: StreamsImage, record: StreamsRecord): StreamsImage {
   }
   const { memberId } = record.key;
   const existingMember = image.members.get(memberId);
-  const put = (change: Partial<StreamsMember>): StreamsImage => {
-    return {
-      ...image,
-      members: image.members.set(memberId, { ...(existingMember ?? unassignedMember(memberId)), ...change }),
-    };
-  };
+  const put = (change: Partial<StreamsMember>): StreamsImage =>
+    withMember(image, memberId, { ...(existingMember ?? unassignedMember(memberId)), ...change });
   switch (record.type) {
     case 'streamsMember':
-      if (record.value === undefined) return { ...image, members: image.members.delete(memberId) };
+      if (record.value === undefined) return withMember(image, memberId, undefined);
       return put(record.value);
     case 'streamsTarget':
       if (record.value === undefined && existingMember === undefined) return image;

@@ -79,10 +79,10 @@ export function checkStreams({ id: group, targetEpoch, streams }: GroupImage, me
     if (epoch > targetEpoch) {
       throw new InvariantError('SI2: member epoch <= target epoch', { group, member: memberId, epoch, targetEpoch });
     }
-    const other = blockerOf(streams, member);
     for (const [task] of heldBy(member)) {
-      if (other(task) === undefined) continue;
-      const facts = { group, task, member: memberId, other: other(task) };
+      const other = blockerOf(streams, member, task);
+      if (other === undefined) continue;
+      const facts = { group, task, member: memberId, other };
       throw new InvariantError(
         'SI1: a task is active on at most one member, and a process has at most one copy of it',
         facts,

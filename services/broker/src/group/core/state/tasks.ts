@@ -35,6 +35,8 @@ export function parseTaskKey(key: TaskKey): TaskInRole {
   return { role, subtopologyId: key.slice(first + 1, last), partition: Number(key.slice(last + 1)) };
 }
 
+export const roleOfKey = (key: TaskKey): TaskRole => key.slice(0, key.indexOf('/')) as TaskRole;
+
 /** Strips the role from a task key. */
 export const idOfKey = (key: TaskKey): string => key.slice(key.indexOf('/') + 1);
 

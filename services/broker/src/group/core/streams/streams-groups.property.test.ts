@@ -24,7 +24,9 @@ class RandomizedRun {
   constructor(seed: number) {
     this.random = new SeededRandom(seed);
     this.standbys = this.random.below(2);
-    this.coordinator = streamsCoordinator(PARTITIONS, { standbyReplicas: this.standbys, sessionTimeoutMs: SESSION_MS });
+    const settings = { standbyReplicas: this.standbys, sessionTimeoutMs: SESSION_MS };
+    // In every other run, a group of two members already defers its assignments.
+    this.coordinator = streamsCoordinator(PARTITIONS, settings, seed % 2 === 0 ? 1 : undefined);
   }
 
   step(): void {
@@ -93,6 +95,8 @@ test('a task is never active on two instances, and all tasks are eventually assi
     const { coordinator, instances, standbys } = run;
     if (instances.length === 0) continue;
     for (const instance of instances) run.heartbeat(instance);
+    coordinator.advance(1_000);
+    coordinator.tick();
     settle(instances);
     const counts = instances.map(({ active }) => active.length);
     expect([seed, counts.reduce((sum, count) => sum + count, 0)]).toEqual([seed, 2 * PARTITIONS]);

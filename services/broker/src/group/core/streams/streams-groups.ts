@@ -20,9 +20,10 @@ import { staleEpoch } from '../consumer/member-fencing.js';
 import type { CommitRequest, MemberClaim } from '../offsets/offsets.js';
 import { Plan } from '../state/decision-plan.js';
 import type { Decision, Groups } from '../state/decision-plan.js';
+import type { Rebalances } from '../rebalances.js';
 import type { GroupSettings } from '../settings.js';
 import { describeStreamsGroup } from './streams-description.js';
-import { removeStreamsMember, streamsHeartbeat } from './streams-heartbeat.js';
+import { removeStreamsMembers, streamsHeartbeat } from './streams-heartbeat.js';
 import { heldBy } from '../state/streams-image.js';
 import type { StreamsMember } from '../state/streams-image.js';
 import type { StreamsResponse, StreamsHeartbeat } from './streams-request.js';
@@ -47,6 +48,7 @@ export class StreamsGroups {
   constructor(
     private readonly settings: GroupSettings,
     private readonly groups: Groups,
+    private readonly rebalances: Rebalances,
   ) {}
 
   /** When `tick` is next due, in monotonic milliseconds. */
@@ -96,7 +98,7 @@ export class StreamsGroups {
     const plan = new Plan(this.groups);
     let response: StreamsResponse;
     try {
-      response = streamsHeartbeat(plan, request, now, this.#context(image));
+      response = streamsHeartbeat(plan, request, now, this.#context(image, now));
     } catch (error) {
       if (!isWaiting) this.#delayed.delete(groupId);
       throw error;
@@ -111,23 +113,23 @@ export class StreamsGroups {
     return plan.decide(response);
   }
 
-  /** Handles expired sessions, overdue revocations and delayed initial assignments. */
-  tick(now: Now, image: MetadataImage): Decision<void> {
+  /** Handles expired sessions, overdue revocations, and the assignments of initially delayed and `deferred` groups. */
+  tick(now: Now, image: MetadataImage, deferred: readonly string[]): Decision<void> {
     const plan = new Plan(this.groups);
-    const context = this.#context(image);
-    const remove = (due: Deadline): void => {
-      if (this.find(due.groupId)?.streams?.members.has(due.memberId) !== true) return;
+    const context = this.#context(image, now);
+    const expired = new Map<string, Set<string>>();
+    const assignable = [...deferred];
+    for (const due of [...this.#sessions.expire(now.monotonicMs), ...this.#waitDeadlines.expire(now.monotonicMs)]) {
+      const { groupId, memberId } = due;
+      if (memberId === '' && this.#delayed.delete(groupId)) assignable.push(groupId);
+      if (this.find(groupId)?.streams?.members.has(memberId) !== true) continue;
       // Retry until the removal records are written.
       this.#sessions.set(due, now.monotonicMs + RETRY_MS);
-      if (plan.group(due.groupId).streams?.members.has(due.memberId) !== true) return;
-      removeStreamsMember(plan, due.groupId, due.memberId, now, context);
-    };
-    for (const due of this.#sessions.expire(now.monotonicMs)) remove(due);
-    for (const due of this.#waitDeadlines.expire(now.monotonicMs)) {
-      if (due.memberId !== '') remove(due);
-      else if (this.#delayed.delete(due.groupId) && this.find(due.groupId) !== undefined) {
-        refreshTasks(plan, due.groupId, false, context);
-      }
+      expired.set(groupId, (expired.get(groupId) ?? new Set<string>()).add(memberId));
+    }
+    for (const [groupId, memberIds] of expired) removeStreamsMembers(plan, groupId, memberIds, now, context);
+    for (const groupId of assignable) {
+      if (!expired.has(groupId) && this.find(groupId) !== undefined) refreshTasks(plan, groupId, false, context);
     }
     return plan.decide(undefined);
   }
@@ -200,10 +202,12 @@ export class StreamsGroups {
     this.#sessions.set(due, now.monotonicMs + this.settings.streamsOf(due.groupId).sessionTimeoutMs);
   }
 
-  #context(image: MetadataImage): StreamsContext {
+  #context(image: MetadataImage, now?: Now): StreamsContext {
     return {
       settings: this.settings,
       image,
+      rebalances: this.rebalances,
+      nowMs: now?.monotonicMs,
       isDelayed: (groupId) => this.#delayed.has(groupId),
       offsetsOf: (groupId, memberId) => {
         const { taskOffsets } = this.#reportedOffsets.get(`${groupId}\n${memberId}`) ?? NO_REPORTED_OFFSETS;

@@ -1,6 +1,6 @@
 /**
  * StreamsGroupHeartbeat: the single call with which stream processor instances join, stay alive, acknowledge tasks and
- * leave (KIP-1071). It produces a decision and modifies no state.
+ * leave (KIP-1071). It produces a decision and modifies no stored state.
  *
  * Errors: those of streams-request.ts; UNKNOWN_MEMBER_ID and FENCED_MEMBER_EPOCH (rejoin with no tasks);
  * GROUP_MAX_SIZE_REACHED; UNRELEASED_INSTANCE_ID (another member still has the instance id: retry later);
@@ -41,7 +41,7 @@ export function streamsHeartbeat(
   checkStreamsRequest(request, context.settings);
   switch (request.memberEpoch) {
     case LEAVING_EPOCH:
-      removeStreamsMember(plan, request.groupId, memberOf(plan, request).id, now, context);
+      removeStreamsMembers(plan, request.groupId, [memberOf(plan, request).id], now, context);
       return leftGroupResponse(LEAVING_EPOCH);
     case STATIC_LEAVING_EPOCH:
       leaveTemporarily(plan, request);
@@ -53,15 +53,15 @@ export function streamsHeartbeat(
   }
 }
 
-/** Removes a member that has left, has timed out, or did not revoke its tasks in time. */
-export function removeStreamsMember(
+/** Removes members that have left, have timed out, or did not revoke their tasks in time. */
+export function removeStreamsMembers(
   plan: Plan,
   groupId: string,
-  memberId: string,
+  memberIds: Iterable<string>,
   now: Now,
   context: StreamsContext,
 ): void {
-  plan.add(...streamsMemberTombstones(groupId, memberId));
+  for (const memberId of memberIds) plan.add(...streamsMemberTombstones(groupId, memberId));
   const left = plan.group(groupId);
   if ((left.streams?.members.size ?? 0) > 0) refreshTasks(plan, groupId, true, context);
   else plan.add(groupRecord(left, { epoch: left.epoch + 1, metadataHash: 0, emptySinceMs: now.wallMs }));
@@ -231,14 +231,7 @@ function reconcileMember(
 ): ReturnType<typeof reconcile> {
   const { target } = member;
   const { targetEpoch, streams = NO_STREAMS } = group;
-  let find: ReturnType<typeof blockerOf> | undefined;
-  return reconcile(member, {
-    target,
-    targetEpoch,
-    report,
-    // Computed lazily, because most heartbeats change nothing and need not examine other members.
-    ownerOf: (key) => (find ??= blockerOf(streams, member))(key),
-  });
+  return reconcile(member, { target, targetEpoch, report, ownerOf: (key) => blockerOf(streams, member, key) });
 }
 
 // --- leaving ---

@@ -83,7 +83,7 @@ const MAX_INT32 = 2 ** 31 - 1;
 const cache = new WeakMap<StreamsImage, { readonly topology: ConfiguredTopology; readonly found: Endpoints }>();
 
 function endpointsOf(streams: StreamsImage, topology: ConfiguredTopology | undefined): Endpoints {
-  if (topology === undefined) return NO_ENDPOINTS;
+  if (topology === undefined || streams.endpoints === 0) return NO_ENDPOINTS;
   const before = cache.get(streams);
   if (before?.topology === topology) return before.found;
   const endpoints = sortedStreamsMembers(streams).flatMap(({ userEndpoint: endpoint, epoch, assigned }) => {
@@ -109,7 +109,8 @@ export function readByTasks(
   for (const { role, subtopologyId, partition } of Array.from(keys, parseTaskKey)) {
     if (role !== wanted) continue;
     for (const { name, partitions } of subtopologies.find(({ id }) => id === subtopologyId)?.topics ?? []) {
-      if (partition < partitions) topics.set(name, [...(topics.get(name) ?? []), partition]);
+      if (partition >= partitions) continue;
+      if (topics.get(name)?.push(partition) === undefined) topics.set(name, [partition]);
     }
   }
   return [...topics].sort().map(([topic, partitions]) => ({ topic, partitions: partitions.sort((a, b) => a - b) }));

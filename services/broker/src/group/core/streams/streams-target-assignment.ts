@@ -9,6 +9,7 @@ import type { v1 } from '@barnabas/protocol';
 import type { GroupImage } from '../state/group-image.js';
 import { groupRecord, targetRecord } from '../member-records.js';
 import type { Plan } from '../state/decision-plan.js';
+import type { Rebalances } from '../rebalances.js';
 import type { GroupSettings } from '../settings.js';
 import { hashOfText } from '../subscription.js';
 import { sortedStreamsMembers } from '../state/streams-image.js';
@@ -20,6 +21,9 @@ import type { ConfiguredTopology } from './topology.js';
 export interface StreamsContext {
   readonly settings: GroupSettings;
   readonly image: MetadataImage;
+  readonly rebalances: Rebalances;
+  /** In monotonic milliseconds. Undefined for a metadata change. */
+  readonly nowMs: number | undefined;
   /** Whether the group is in its initial rebalance delay. Tasks are assigned after it. */
   readonly isDelayed: (groupId: string) => boolean;
   /** The state offsets that a member has reported, by task (`taskId`). */
@@ -55,7 +59,7 @@ export const isReady = (group: GroupImage, image: Pick<MetadataImage, 'topics'>)
 
 /** Brings the group epoch and target tasks up to date. `isChanged` means that the members have changed. */
 export function refreshTasks(plan: Plan, groupId: string, isChanged: boolean, context: StreamsContext): void {
-  const { settings, image, isDelayed, offsetsOf } = context;
+  const { settings, image, isDelayed, offsetsOf, rebalances, nowMs } = context;
   const before = plan.group(groupId);
   const topology = topologyOf(before, image);
   if (topology === undefined) return;
@@ -66,8 +70,15 @@ export function refreshTasks(plan: Plan, groupId: string, isChanged: boolean, co
   }
   const { epoch, targetEpoch, streams } = plan.group(groupId);
   if (epoch === targetEpoch || streams === undefined || isDelayed(groupId)) return;
+  if (metadataHash === before.metadataHash && rebalances.isDeferred(before)) return;
   const members = sortedStreamsMembers(streams);
-  const assigning = members.map((member) => ({ ...member, offsets: offsetsOf(groupId, member.id) }));
+  const assigning = members.map(({ id, processId, target, assigned }) => ({
+    id,
+    processId,
+    target,
+    assigned,
+    offsets: offsetsOf(groupId, id),
+  }));
   const assignment = assignTasks(topology.subtopologies, assigning, standbyReplicas);
   for (const { id, target } of members) {
     const next = assignment.get(id) ?? new Set();
@@ -75,4 +86,9 @@ export function refreshTasks(plan: Plan, groupId: string, isChanged: boolean, co
     if (!isSame) plan.add(streamsTargetRecord(groupId, id, next));
   }
   plan.add(targetRecord(groupId, epoch));
+  rebalances.assigned(
+    before,
+    topology.subtopologies.reduce((sum, { tasks }) => sum + tasks, 0),
+    nowMs,
+  );
 }

@@ -10,7 +10,7 @@
  */
 import { assert, InvariantError } from '@barnabas/common';
 import type { OwnedPartitions } from '../../../coordinator/core/partition-key.js';
-import { compareTasks, parseTaskKey, taskId, taskKey } from '../state/tasks.js';
+import { compareTasks, idOfKey, roleOfKey, taskId, taskKey } from '../state/tasks.js';
 import type { Task, TaskKey, TaskRole } from '../state/tasks.js';
 import type { ConfiguredSubtopology } from './topology.js';
 
@@ -85,16 +85,13 @@ class TaskDistribution {
       const worker: Worker = { id, process, tasks: new Set(), active: 0 };
       process.workers.push(worker);
       targets.push([worker, target]);
-      owned.push([worker, assigned.keys()]);
+      owned.push([worker, [...assigned.keys()].filter((key) => !target.has(key))]);
       for (const [task, offset] of offsets) state.set(task, [...(state.get(task) ?? []), { worker, offset }]);
       return worker;
     });
     // Targets come first, so that a task that is already moving continues to its destination.
     for (const [worker, keys] of [...targets, ...owned]) {
-      for (const key of keys) {
-        const task = parseTaskKey(key);
-        add(before[task.role], taskId(task), worker);
-      }
+      for (const key of keys) add(before[roleOfKey(key)], idOfKey(key), worker);
     }
     this.#before = before;
     this.#state = new Map(
@@ -118,19 +115,17 @@ class TaskDistribution {
     };
     // Sort by partition number, so that joined tasks are distributed in the same way.
     let remaining = tasks.toSorted((one, other) => one.partition - other.partition || compareTasks(one, other));
-    const keep = (candidates: (task: string) => readonly Worker[]): void => {
+    for (const candidates of [this.#before.warmup, this.#before.active, this.#before.standby, this.#state]) {
+      if (candidates.size === 0) continue;
       remaining = remaining.filter((task) => {
-        const worker = candidates(taskId(task)).find(mayTake);
+        const worker = candidates.get(taskId(task))?.find(mayTake);
         if (worker !== undefined) assign(task, worker);
         return worker === undefined;
       });
-    };
-    keep((task) => this.#before.warmup.get(task) ?? NO_MEMBER);
-    keep((task) => this.#before.active.get(task) ?? NO_MEMBER);
-    keep((task) => this.#before.standby.get(task) ?? NO_MEMBER);
-    keep((task) => this.#state.get(task) ?? NO_MEMBER);
+    }
+    const queue = new WorkerQueue(this.#workers, mayTake);
     for (const task of remaining.toSorted(compareTasks)) {
-      const worker = leastLoaded(this.#workers, mayTake);
+      const worker = queue.leastLoaded();
       assert(worker !== undefined, 'there is capacity for every task', { task: taskId(task) });
       assign(task, worker);
     }
@@ -150,8 +145,10 @@ class TaskDistribution {
         else this.#assign(worker, 'standby', task);
       }
     }
+    const queue = new WorkerQueue(this.#workers, () => true);
     for (const task of remaining) {
-      const worker = leastLoaded(this.#workers, ({ process }) => !process.tasks.has(taskId(task)));
+      const id = taskId(task);
+      const worker = queue.leastLoaded(({ process }) => !process.tasks.has(id));
       if (worker !== undefined) this.#assign(worker, 'standby', task);
     }
   }
@@ -174,14 +171,56 @@ class TaskDistribution {
 const NO_MEMBER: readonly Worker[] = [];
 const ROLES_WITH_STATE: readonly TaskRole[] = ['standby', 'active', 'warmup'];
 
-/** Among the eligible members, picks the least loaded member of the least loaded process. */
-function leastLoaded(workers: readonly Worker[], mayTake: (worker: Worker) => boolean): Worker | undefined {
-  const load = ({ process }: Worker): number => process.count / process.workers.length;
-  let best: Worker | undefined;
-  for (const worker of workers) {
-    if (!mayTake(worker)) continue;
-    const difference = best === undefined ? -1 : load(worker) - load(best) || worker.tasks.size - best.tasks.size;
-    if (difference < 0) best = worker;
+interface QueuedWorker {
+  readonly worker: Worker;
+  readonly index: number;
+  readonly processLoad: number;
+  readonly tasks: number;
+}
+
+/** Members by load. Loads only rise, so an entry is corrected when it is next in line. */
+class WorkerQueue {
+  /** The least loaded member is last. */
+  readonly #entries: QueuedWorker[];
+
+  /** A member leaves the queue permanently once `hasCapacity` is false. */
+  constructor(
+    workers: readonly Worker[],
+    private readonly hasCapacity: (worker: Worker) => boolean,
+  ) {
+    this.#entries = workers.map(queued).sort((one, other) => compareLoads(other, one));
   }
-  return best;
+
+  /** Among the eligible members, picks the least loaded member of the least loaded process. */
+  leastLoaded(isEligible: (worker: Worker) => boolean = () => true): Worker | undefined {
+    const entries = this.#entries;
+    for (let at = entries.length - 1, entry = entries[at]; entry !== undefined; entry = entries[at]) {
+      const current = queued(entry.worker, entry.index);
+      if (!this.hasCapacity(entry.worker)) entries.splice(at--, 1);
+      else if (compareLoads(current, entry) !== 0) this.#demote(at, current);
+      else if (isEligible(entry.worker)) return entry.worker;
+      else at--;
+    }
+    return undefined;
+  }
+
+  #demote(at: number, entry: QueuedWorker): void {
+    let [low, high] = [0, at];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (compareLoads(this.#entries[middle] ?? entry, entry) > 0) low = middle + 1;
+      else high = middle;
+    }
+    this.#entries.splice(at, 1);
+    this.#entries.splice(low, 0, entry);
+  }
+}
+
+function queued(worker: Worker, index: number): QueuedWorker {
+  const { process, tasks } = worker;
+  return { worker, index, processLoad: process.count / process.workers.length, tasks: tasks.size };
+}
+
+function compareLoads(one: QueuedWorker, other: QueuedWorker): number {
+  return one.processLoad - other.processLoad || one.tasks - other.tasks || one.index - other.index;
 }

@@ -27,9 +27,13 @@ export const TOPOLOGY: v1.StreamsTopology = {
 };
 
 /** Creates a coordinator with all topics of the topology, each with `partitions` partitions. */
-export function streamsCoordinator(partitions = 4, settings: Partial<StreamsSettings> = {}): TestCoordinator {
+export function streamsCoordinator(
+  partitions = 4,
+  settings: Partial<StreamsSettings> = {},
+  maxSmallGroupSize?: number,
+): TestCoordinator {
   const streamsSettings = { ...DEFAULT_STREAMS_SETTINGS, initialRebalanceDelayMs: 0, ...settings };
-  const coordinator = new TestCoordinator({ settings: { streamsOf: () => streamsSettings } });
+  const coordinator = new TestCoordinator({ settings: { streamsOf: () => streamsSettings, maxSmallGroupSize } });
   coordinator.metadata.setFeature(STREAMS_VERSION, 1);
   for (const name of partitions > 0 ? ['in', 'words-repartition', 'words-changelog'] : []) {
     coordinator.metadata.addTopic(name, partitions);

@@ -98,7 +98,9 @@ export class RandomizedGroupRun {
     const metadata = new TestMetadata(['a', 'b', 'c']);
     metadata.addTopic('orders', 1 + this.#randomBelow(6), (partition) => [1 + (partition % 3)]);
     metadata.addTopic('payments', 1 + this.#randomBelow(4));
-    this.#coordinator = new TestCoordinator({ metadata, settings: { sessionTimeoutMs: SESSION_MS } });
+    // In every other run, a group of two members already defers its assignments.
+    const settings = { sessionTimeoutMs: SESSION_MS, maxSmallGroupSize: seed % 2 === 0 ? 1 : undefined };
+    this.#coordinator = new TestCoordinator({ metadata, settings });
   }
 
   run(steps: number): RunReport {
