@@ -1,6 +1,6 @@
 /**
  * Drains and unregisters brokers. A decommissioning broker gets no new replicas, and its replicas move to brokers
- * chosen as for new partitions: by rack first, then by balance. Repeating the request reports progress, retries
+ * near their partitions' other replicas (replica-mover.ts). Repeating the request reports progress, retries
  * replicas that could not move, and replaces any destination broker that is no longer serving.
  *
  * Errors: BROKER_ID_NOT_REGISTERED, UNSUPPORTED_VERSION (below metadata.version 2). UnregisterBroker also fails with
@@ -9,7 +9,7 @@
 import type { Random } from '@barnabas/common';
 import { requireSupport } from '@barnabas/metadata';
 import type { BrokerImage, ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
-import { ReplicaPlacer } from '@barnabas/metadata/placement';
+import { ReplicaMover } from '@barnabas/metadata/placement';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import type { BrokerSessions } from './broker-sessions.js';
@@ -20,13 +20,14 @@ import { PartitionElections } from './leader-election.js';
 import { targetOf } from './partition-change.js';
 import { sortedTopics } from './partition-names.js';
 import { beginReassignment, cancellation } from './reassignment-control.js';
-import { placeableBrokers } from './replica-assignment.js';
+import { brokerSetsOf } from './replica-assignment.js';
 
 type Progress = Omit<v1.DecommissionBrokerResponse, 'metadataOffset'>;
 
 export interface DecommissionOptions {
   readonly defaults: ConfiguredBroker;
-  readonly random: Random;
+  /** Not used: the choice of brokers is deterministic. */
+  readonly random?: Random;
 }
 
 export function decommissionBroker(
@@ -96,27 +97,30 @@ export function unregisterBroker(
 }
 
 /** Plans a reassignment for each replica on the broker that is not already moving. Returns those that cannot move. */
-function moveAway(
-  plan: Plan,
-  brokerId: number,
-  { defaults, random }: DecommissionOptions,
-): v1.PartitionReassignmentResult[] {
+function moveAway(plan: Plan, brokerId: number, { defaults }: DecommissionOptions): v1.PartitionReassignmentResult[] {
   const { image } = plan;
   const elections = new PartitionElections(image, defaults);
   const topics = sortedTopics(image);
-  const brokers = placeableBrokers(image);
+  const added = new Map<number, number>();
+  const mover = new ReplicaMover(brokerSetsOf(image).serving, (id) => {
+    const { replicas, removing } = image.topics.index.ofBroker(id);
+    return replicas - removing + (added.get(id) ?? 0);
+  });
   const units: Unit[] = [];
   const stuck: v1.PartitionReassignmentResult[] = [];
   for (const topic of topics) {
     if (!topic.partitions.some((partition) => partition.replicas.includes(brokerId))) continue;
-    const mover = new ReplicaPlacer({ brokers, existing: topic.partitions.map(targetOf), random });
+    const ofTopic = new Map<number, number>();
+    for (const partition of topic.partitions) countReplicas(ofTopic, targetOf(partition));
     for (const [number, partition] of topic.partitions.entries()) {
       const leaving = leavingOf(partition, brokerId, elections);
       if (leaving.length === 0) continue;
       try {
-        const target = mover.move(targetOf(partition), leaving);
+        const target = mover.move(targetOf(partition), leaving, (id) => ofTopic.get(id) ?? 0);
         if (target === undefined) throw noTargetBroker(brokerId, targetOf(partition));
         const record = beginReassignment(elections, { topic, number, partition }, target);
+        const joining = target.filter((id) => !targetOf(partition).includes(id));
+        for (const counts of [added, ofTopic]) countReplicas(counts, joining);
         if (record !== undefined) units.push([record]);
       } catch (error) {
         stuck.push({ topic: topic.name, partition: number, error: rejection(error) });
@@ -125,6 +129,10 @@ function moveAway(
   }
   plan.addAll(units);
   return stuck;
+}
+
+function countReplicas(counts: Map<number, number>, replicas: readonly number[]): void {
+  for (const id of replicas) counts.set(id, (counts.get(id) ?? 0) + 1);
 }
 
 /** Returns the brokers to replace in a partition's target: this broker, or replacements for it that are now down. */

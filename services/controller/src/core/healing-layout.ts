@@ -1,15 +1,15 @@
 /** The cluster as self-healing sees it: where replicas are or will be, which brokers can take more, and their disks. */
 import { HEALING_LEFT_PREFIX } from '@barnabas/metadata';
 import type { HealingMoveImage, MetadataImage } from '@barnabas/metadata';
-import { compareRanks, failureDomains, keepsSpread, spreadRank } from '@barnabas/metadata/placement';
-import type { Domains, PlacementBroker } from '@barnabas/metadata/placement';
+import { BrokerPool, failureDomains, keepsSpread, pickBest, ReplicaMover } from '@barnabas/metadata/placement';
+import type { BrokerRing, Domains, PlacementBroker } from '@barnabas/metadata/placement';
 import type { internal } from '@barnabas/protocol';
 import { moveKey } from './healing-history.js';
 import type { HealingHistory } from './healing-history.js';
 import type { HealingRules } from './healing-rules.js';
 import type { PartitionAt } from './leader-election.js';
 import { targetOf } from './partition-change.js';
-import { placeableBrokers } from './replica-assignment.js';
+import { brokerSetsOf, placeableBrokers } from './replica-assignment.js';
 
 /** A repair may fill a disk up to this fraction, because a missing replica is the greater risk. */
 const MAX_REPAIR_USAGE = 0.95;
@@ -26,6 +26,9 @@ export class HealingLayout {
   readonly partitions: readonly PartitionAt[];
   /** The serving brokers that accept replicas, sorted by id. */
   readonly open: readonly PlacementBroker[];
+  readonly ring: BrokerRing;
+  readonly #openIds: ReadonlySet<number>;
+  readonly #mover: ReplicaMover;
   readonly #domains: readonly Domains[];
   /** For each kind of domain, how many the open brokers cover. */
   readonly #openDomains: readonly number[];
@@ -44,6 +47,9 @@ export class HealingLayout {
     const brokers = [...image.brokers.values()];
     this.open = placeableBrokers(image).filter(({ id, serving }) => serving && !withFailedDisks.has(id));
     this.#domains = rules.domains(...failureDomains(brokers));
+    this.#openIds = new Set(this.open.map(({ id }) => id));
+    this.ring = brokerSetsOf(image, withFailedDisks).serving.ring;
+    this.#mover = new ReplicaMover(new BrokerPool(this.ring, this.open, this.#domains), (id) => this.countOf(id));
     this.#openDomains = this.#domains.map(
       (domainByBroker) => new Set(this.open.map(({ id }) => domainByBroker.get(id))).size,
     );
@@ -80,20 +86,14 @@ export class HealingLayout {
     for (const id of to) add(this.#incomingBytes, id, bytes);
   }
 
-  /** The broker that should join these replicas in a repair: as well spread as the open brokers allow, then the emptiest. */
+  /** The broker that should join these replicas in a repair: as well spread as the open brokers allow, and near them. */
   replacementFor(partitionRef: PartitionAt, others: readonly number[]): number | undefined {
-    const free = this.open
-      .map(({ id }) => id)
-      .filter((id) => !others.includes(id) && !partitionRef.partition.offlineReplicas.includes(id));
-    const rankOf = (id: number): readonly number[] => spreadRank(this.#domains, others, id);
-    const [bestRank = []] = free.map(rankOf).sort(compareRanks);
-    const best = free.filter((id) => compareRanks(rankOf(id), bestRank) === 0);
     const usage = (id: number): number => this.#usageWith(id, partitionRef);
-    const penalty = (id: number): number =>
-      Number(this.#suspect.has(id) || usage(id) > this.rules.settings.maxDiskUsage);
-    return best
-      .filter((id) => usage(id) <= MAX_REPAIR_USAGE)
-      .sort((one, other) => penalty(one) - penalty(other) || this.countOf(one) - this.countOf(other))[0];
+    return this.#mover.choose(others, {
+      isExcluded: (id) => partitionRef.partition.offlineReplicas.includes(id),
+      accepts: (id) => usage(id) <= MAX_REPAIR_USAGE,
+      isLastResort: (id) => this.#suspect.has(id) || usage(id) > this.rules.settings.maxDiskUsage,
+    });
   }
 
   /** Whether a move that is not a repair may take the replica from one broker to the other. */
@@ -108,10 +108,21 @@ export class HealingLayout {
     );
   }
 
-  /** The open brokers to which `mayMove` allows the replica to go, the emptiest first. */
-  destinations(partitionRef: PartitionAt, from: number): readonly number[] {
-    const ids = this.open.map(({ id }) => id).filter((to) => this.mayMove(partitionRef, from, to));
-    return ids.sort((one, other) => this.countOf(one) - this.countOf(other));
+  /** The emptiest of the nearest open brokers to which `mayMove` and `accepts` allow the replica to go. */
+  destination(partitionRef: PartitionAt, from: number, accepts?: (to: number) => boolean): number | undefined {
+    const staying = partitionRef.partition.replicas.filter((id) => id !== from);
+    const isAllowed = (to: number): boolean =>
+      this.#openIds.has(to) && this.mayMove(partitionRef, from, to) && (accepts?.(to) ?? true);
+    for (let level = 0; level <= this.ring.maxLevel; level++) {
+      const best = pickBest(this.ring.neighborhood(staying, level).filter(isAllowed), (id) => [this.countOf(id)]);
+      if (best !== undefined) return best;
+    }
+    return undefined;
+  }
+
+  /** Whether another of the replicas is on the broker's machine or in its rack. */
+  sharesDomain(replicas: readonly number[], id: number): boolean {
+    return this.#domains.some((kind) => replicas.some((other) => other !== id && kind.get(other) === kind.get(id)));
   }
 
   /** The number of machines and racks that the replicas could use in addition. */

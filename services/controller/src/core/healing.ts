@@ -20,12 +20,12 @@
  */
 import { effectiveTopicValue, HEALING_MOVES_KEY, healingMovesOf, NO_LEADER, stateRecord } from '@barnabas/metadata';
 import type { ConfiguredBroker, HealingMoveImage, MetadataImage } from '@barnabas/metadata';
-import { balance } from '@barnabas/metadata/placement';
 import { internal } from '@barnabas/protocol';
 import { serves } from './broker-states.js';
 import { Plan } from './decision.js';
 import type { Decision } from './decision.js';
 import { healingModeOf, ManualPlacements } from './healing-control.js';
+import { FillMoves } from './healing-fill.js';
 import { moveKey } from './healing-history.js';
 import type { HealingHistory } from './healing-history.js';
 import { departureKey, HealingLayout, keyOf, usageOf } from './healing-layout.js';
@@ -57,8 +57,6 @@ export interface HealingStep {
 /** A broker with less than this share of the mean replica count is filled, until it is within the tolerance. */
 const NEARLY_EMPTY = 0.5;
 const FILL_TOLERANCE = 0.05;
-/** Limits the planner's work in one step. */
-const MAX_FILL_CANDIDATES = 500;
 /** How long the disk reports may not reflect a completed move: the old log is deleted after a delay. */
 const DISK_LAG_MS = 120_000;
 /** With a short delay, a move can start before the size of its log is known. */
@@ -268,10 +266,8 @@ class Step {
           const partition = topic?.partitions[number];
           if (topic === undefined || partition?.replicas.includes(id) !== true || sizeBytes === 0) continue;
           const partitionRef = { topic, number, partition };
-          const [to] =
-            this.#hasSlot() && isFull() && this.#isIdle(partitionRef)
-              ? this.#layout.destinations(partitionRef, id)
-              : [];
+          const canMove = this.#hasSlot() && isFull() && this.#isIdle(partitionRef);
+          const to = canMove ? this.#layout.destination(partitionRef, id) : undefined;
           if (to !== undefined) this.#start(partitionRef, replaceReplica(partitionRef, id, to), 'disk');
         }
         if (!isFull() || !this.#hasSlot()) continue;
@@ -337,70 +333,37 @@ class Step {
       const unused = layout.unusedDomains(partitionRef.partition.replicas);
       if (unused === 0 || !this.#isIdle(partitionRef)) continue;
       if (!this.#hasSlot()) return;
-      const targets = partitionRef.partition.replicas
-        .toSorted((one, other) => layout.countOf(other) - layout.countOf(one))
-        .flatMap((from) => layout.destinations(partitionRef, from).map((to) => replaceReplica(partitionRef, from, to)));
-      const target = targets.find((replicas) => layout.unusedDomains(replicas) < unused);
-      if (target !== undefined) this.#start(partitionRef, target, 'spread');
+      const { replicas } = partitionRef.partition;
+      for (const from of replicas.toSorted((one, other) => layout.countOf(other) - layout.countOf(one))) {
+        // Moving a replica that is alone in its domains gains nothing, wherever it goes.
+        if (!layout.sharesDomain(replicas, from)) continue;
+        const helps = (to: number): boolean => layout.unusedDomains(replaceReplica(partitionRef, from, to)) < unused;
+        const to = layout.destination(partitionRef, from, helps);
+        if (to === undefined) continue;
+        this.#start(partitionRef, replaceReplica(partitionRef, from, to), 'spread');
+        break;
+      }
     }
   }
 
   #fill(): void {
     const layout = this.#layout;
     const ids = layout.open.map(({ id }) => id);
+    const moves = new FillMoves(this.image, layout, (partitionRef) => this.#isIdle(partitionRef));
     for (;;) {
       const counts = ids.map((id) => layout.countOf(id));
       const mean = counts.reduce((sum, count) => sum + count, 0) / ids.length;
+      const most = Math.max(...counts);
       const isUnderfilled = (id: number, share: number): boolean =>
-        layout.countOf(id) < share * mean && layout.countOf(id) + 2 <= Math.max(...counts);
+        layout.countOf(id) < share * mean && layout.countOf(id) + 2 <= most;
       for (const id of this.#filling)
         if (!ids.includes(id) || !isUnderfilled(id, 1 - FILL_TOLERANCE)) this.#filling.delete(id);
       const underfilled = ids.filter((id) => this.#filling.has(id) || isUnderfilled(id, NEARLY_EMPTY));
-      if (underfilled.length === 0 || !this.#hasSlot() || !this.#fillOne(underfilled)) return;
+      const move = this.#hasSlot() ? moves.next(underfilled) : undefined;
+      if (move === undefined) return;
+      if (underfilled.includes(move.to)) this.#filling.add(move.to);
+      this.#start(move.partitionRef, replaceReplica(move.partitionRef, move.from, move.to), 'fill');
     }
-  }
-
-  /** Balances by replica and leader counts alone. Sizes and traffic change all the time, and would never settle. */
-  #fillOne(underfilled: readonly number[]): boolean {
-    const layout = this.#layout;
-    const permits = (partitionRef: PartitionAt, from: number, to: number): boolean =>
-      underfilled.includes(to) &&
-      layout.countOf(from) >= layout.countOf(to) + 2 &&
-      layout.mayMove(partitionRef, from, to);
-    const movable = layout.partitions.filter(
-      (partitionRef) =>
-        this.#isIdle(partitionRef) &&
-        partitionRef.partition.replicas.some((from) => underfilled.some((to) => permits(partitionRef, from, to))),
-    );
-    if (movable.length === 0) return false;
-    const stride = Math.ceil(movable.length / MAX_FILL_CANDIDATES);
-    const candidates = new Map(
-      movable.filter((_, index) => index % stride === 0).map((partitionRef) => [keyOf(partitionRef), partitionRef]),
-    );
-    const candidate = ({ topic, partition }: { readonly topic: string; readonly partition: number }) =>
-      candidates.get(moveKey({ topicId: topic, partition }));
-    const loads = layout.partitions.map((partitionRef) => ({
-      topic: partitionRef.topic.id,
-      partition: partitionRef.number,
-      replicas: this.#targets.get(keyOf(partitionRef)) ?? targetOf(partitionRef.partition),
-      sizeBytes: 0,
-      bytesPerSecond: 0,
-      isBusy: !candidates.has(keyOf(partitionRef)),
-    }));
-    const [change] = balance(loads, {
-      brokers: layout.open.map((broker) => ({ ...broker, diskBytes: undefined })),
-      tolerance: FILL_TOLERANCE,
-      maxBytes: Infinity,
-      oneMove: (load, from, to) => {
-        const partitionRef = candidate(load);
-        return partitionRef !== undefined && permits(partitionRef, from, to);
-      },
-    }).changes;
-    const target = change && candidate(change);
-    if (change === undefined || target === undefined) return false;
-    for (const id of change.replicas) if (underfilled.includes(id)) this.#filling.add(id);
-    this.#start(target, change.replicas, 'fill');
-    return true;
   }
 
   #start(partitionRef: PartitionAt, target: readonly number[], reason: HealingMoveImage['reason']): void {

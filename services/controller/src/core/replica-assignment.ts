@@ -7,8 +7,8 @@
 import type { Random } from '@barnabas/common';
 import { ALL_LOG_DIRS, cordonedLogDirs, describeUnsupported, remoteBroker, supports } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
-import { placeReplicas } from '@barnabas/metadata/placement';
-import type { PlacementBroker } from '@barnabas/metadata/placement';
+import { BrokerSets, placeReplicas } from '@barnabas/metadata/placement';
+import type { BrokerCounts, PlacementBroker } from '@barnabas/metadata/placement';
 import { BarnabasError } from '@barnabas/protocol';
 import { internal } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -99,18 +99,25 @@ function chooseReplicas(request: AssignmentRequest): number[][] {
       `Replication factor ${replicationFactor} exceeds the number of brokers that accept replicas (${brokers.length}). Lower it, or start more brokers.`,
     );
   }
-  const working = brokers.filter(({ id }) => !withFailedDisks.has(id));
-  if (!working.some(({ serving }) => serving)) {
+  if (!brokers.some(({ id, serving }) => serving && !withFailedDisks.has(id))) {
     throw new BarnabasError(
       'INVALID_REPLICATION_FACTOR',
       `The disks of all available brokers have failed (${[...withFailedDisks].join(', ')}). Repair them, or start another broker.`,
     );
   }
-  const candidates =
-    working.length >= replicationFactor
+  const working = brokerSetsOf(image, withFailedDisks);
+  const sets =
+    working.ids.length >= replicationFactor
       ? working
-      : brokers.map((broker) => ({ ...broker, serving: broker.serving && !withFailedDisks.has(broker.id) }));
-  return placeReplicas({ brokers: candidates, partitions, replicationFactor, existing, random });
+      : new BrokerSets(
+          brokers.map((broker) => ({ ...broker, serving: broker.serving && !withFailedDisks.has(broker.id) })),
+          [...image.brokers.values()],
+        );
+  const countsOf = (id: number): BrokerCounts => {
+    const { replicas, removing, preferred } = image.topics.index.ofBroker(id);
+    return { replicas: replicas - removing, leaders: preferred };
+  };
+  return placeReplicas({ brokers: sets, partitions, replicationFactor, existing, random, countsOf });
 }
 
 function checkManualAssignment({ image, manual, existing }: AssignmentRequest): readonly (readonly number[])[] {
@@ -166,10 +173,44 @@ function isCordoned(image: MetadataImage, id: number): boolean {
   return cordonedLogDirs(image, remoteBroker(String(id))).includes(ALL_LOG_DIRS);
 }
 
+interface Placeable {
+  readonly configs: MetadataImage['configs']['brokers'];
+  readonly brokers: readonly PlacementBroker[];
+  /** By the list of brokers that they leave out. */
+  readonly sets: Map<string, BrokerSets>;
+}
+
+/** Brokers change far less often than topics, so successive images share these results. */
+const placeableByBrokers = new WeakMap<MetadataImage['brokers'], Placeable>();
+/** Decommissioning leaves out no broker, and topic creation those whose disks have failed. */
+const MAX_CACHED_SETS = 2;
+
 /** Returns the brokers that may take new replicas, sorted by id. */
-export function placeableBrokers(image: MetadataImage): PlacementBroker[] {
-  return [...image.brokers.values()]
+export function placeableBrokers(image: MetadataImage): readonly PlacementBroker[] {
+  return placeableOf(image).brokers;
+}
+
+/** Returns the sets of the brokers that may take new replicas, apart from `excluded`. */
+export function brokerSetsOf(image: MetadataImage, excluded: ReadonlySet<number> = new Set()): BrokerSets {
+  const { brokers, sets } = placeableOf(image);
+  const key = [...excluded].join();
+  const cached = sets.get(key);
+  if (cached !== undefined) return cached;
+  if (sets.size >= MAX_CACHED_SETS) sets.clear();
+  const included = brokers.filter(({ id }) => !excluded.has(id));
+  const created = new BrokerSets(included, [...image.brokers.values()]);
+  sets.set(key, created);
+  return created;
+}
+
+function placeableOf(image: MetadataImage): Placeable {
+  const cached = placeableByBrokers.get(image.brokers);
+  if (cached?.configs === image.configs.brokers) return cached;
+  const brokers = [...image.brokers.values()]
     .filter((broker) => !broker.decommissioning && !isCordoned(image, broker.id))
     .sort((one, other) => one.id - other.id)
     .map((broker) => ({ id: broker.id, rack: broker.rack, machine: broker.machine, serving: serves(broker) }));
+  const placeable = { configs: image.configs.brokers, brokers, sets: new Map<string, BrokerSets>() };
+  placeableByBrokers.set(image.brokers, placeable);
+  return placeable;
 }

@@ -13,9 +13,11 @@
  *   BA4  no disk is filled beyond MAX_DISK
  *   BA5  the number of bytes copied stays within the limit
  *
- * Among moves with similar gains, those that spread a topic across more brokers are preferred.
+ * A replica moves to a broker near the partition's other replicas on the ring (broker-ring.ts), so that brokers keep few
+ * peers. It moves further only when no near move helps. Among moves with similar gains, those that spread a topic across more brokers are preferred.
  */
 import type { BrokerPlace } from '@barnabas/common';
+import { BrokerRing } from './broker-ring.js';
 import type { PartitionReplicas } from './replica-planner.js';
 import { failureDomains, keepsSpread, ledBy, replaceReplica } from './rules.js';
 import type { Domains } from './rules.js';
@@ -89,9 +91,17 @@ interface Draft extends PartitionLoad {
   current: readonly number[];
 }
 
+/** The load to correct, and the level of the neighborhoods within which replicas may move. */
+interface Search {
+  readonly kind: number;
+  readonly broker: number;
+  readonly level: number;
+}
+
 class Balancer {
   readonly #drafts: readonly Draft[];
   readonly #domains: readonly Domains[];
+  readonly #ring: BrokerRing;
   readonly #loads: Map<number, number[]>;
   /** The target of each load kind, or 0 if it is ignored. For disks it is a fraction of the capacity. */
   readonly #means: readonly number[];
@@ -109,6 +119,7 @@ class Balancer {
     const { brokers } = options;
     this.#minGain = options.oneMove === undefined ? MIN_GAIN : 0;
     this.#domains = failureDomains(brokers);
+    this.#ring = new BrokerRing(brokers);
     // Unless all disk capacities are known, treat them as equal.
     const areKnown = brokers.every(({ diskBytes }) => diskBytes !== undefined && diskBytes > 0);
     this.#capacities = new Map(brokers.map(({ id, diskBytes }) => [id, areKnown ? (diskBytes ?? 1) : 1]));
@@ -137,24 +148,29 @@ class Balancer {
     return { changes, copiedBytes: this.#copiedBytes };
   }
 
-  /** Applies the most effective changes for the most unbalanced load. */
   improve(): boolean {
-    for (const { kind, broker } of this.#uneven()) {
-      const candidates = this.#bestOfEach(kind, broker).sort((one, other) => rank(other) - rank(one));
-      const minGain = Math.max(this.#minGain, (candidates[0]?.gain ?? 0) / 2);
-      let hasImproved = false;
-      // Each change reduces the gain of the later ones.
-      for (const { draft, replicas } of candidates) {
-        const change = this.#change(draft, replicas);
-        if (change === undefined || change.gain < minGain) break;
-        if (hasImproved && change.spread < 0) continue;
-        this.#make(change);
-        hasImproved = true;
-        if (this.options.oneMove !== undefined) break;
-      }
-      if (hasImproved) return true;
+    const uneven = this.#uneven();
+    for (let level = 0; level <= this.#ring.maxLevel; level++) {
+      if (uneven.some(({ kind, broker }) => this.#improve({ kind, broker, level }))) return true;
     }
     return false;
+  }
+
+  /** Applies the most effective changes for one unbalanced load. */
+  #improve(search: Search): boolean {
+    const candidates = this.#bestOfEach(search).sort((one, other) => rank(other) - rank(one));
+    const minGain = Math.max(this.#minGain, (candidates[0]?.gain ?? 0) / 2);
+    let hasImproved = false;
+    // Each change reduces the gain of the later ones.
+    for (const { draft, replicas } of candidates) {
+      const change = this.#change(draft, replicas);
+      if (change === undefined || change.gain < minGain) break;
+      if (hasImproved && change.spread < 0) continue;
+      this.#make(change);
+      hasImproved = true;
+      if (this.options.oneMove !== undefined) break;
+    }
+    return hasImproved;
   }
 
   #make({ draft, replicas, copiedBytes }: Change): void {
@@ -188,13 +204,14 @@ class Balancer {
   }
 
   /** For each partition, finds the change that best corrects the broker's load. */
-  #bestOfEach(kind: number, broker: number): Change[] {
+  #bestOfEach(search: Search): Change[] {
+    const { kind, broker } = search;
     const isOverloaded = (this.#loads.get(broker)?.[kind] ?? 0) > (this.#means[kind] ?? 0);
     const changes: Change[] = [];
     for (const draft of this.#drafts) {
       if (draft.isBusy || (isOverloaded && !draft.current.includes(broker))) continue;
       let best: Change | undefined;
-      for (const replicas of isOverloaded ? this.#movesFrom(draft, broker) : this.#movesTo(draft, broker)) {
+      for (const replicas of isOverloaded ? this.#movesFrom(draft, search) : this.#movesTo(draft, search)) {
         const change = this.#isPermitted(draft, replicas) ? this.#change(draft, replicas) : undefined;
         if (change === undefined || change.gain <= this.#minGain) continue;
         if (best === undefined || rank(change) > rank(best)) best = change;
@@ -212,15 +229,18 @@ class Balancer {
     return from !== undefined && to !== undefined && oneMove(draft, from, to);
   }
 
-  #movesFrom({ current }: Draft, from: number): readonly (readonly number[])[] {
+  #movesFrom({ current }: Draft, { broker: from, level }: Search): readonly (readonly number[])[] {
     const led = current[0] === from ? current.slice(1).filter((id) => this.#loads.has(id)) : [];
-    const others = [...this.#loads.keys()].filter((to) => this.#mayMove(current, from, to));
+    const staying = current.filter((id) => id !== from);
+    const others = this.#ring.neighborhood(staying, level).filter((to) => this.#mayMove(current, from, to));
     return [...led.map((leader) => ledBy(current, leader)), ...others.map((to) => replaceReplica(current, from, to))];
   }
 
-  #movesTo({ current }: Draft, to: number): readonly (readonly number[])[] {
+  #movesTo({ current }: Draft, { broker: to, level }: Search): readonly (readonly number[])[] {
     if (current.includes(to)) return current[0] === to ? [] : [ledBy(current, to)];
-    return current.filter((from) => this.#mayMove(current, from, to)).map((from) => replaceReplica(current, from, to));
+    return current
+      .filter((from) => this.#ring.levelOf(to, current, from) <= level && this.#mayMove(current, from, to))
+      .map((from) => replaceReplica(current, from, to));
   }
 
   /** Checks BA1 and BA2. A replica on an excluded broker is never moved. */

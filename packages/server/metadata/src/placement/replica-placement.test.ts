@@ -107,11 +107,14 @@ test('places added partitions so that they balance the topic’s existing replic
   expect(counts).toEqual([2, 2, 2, 2]);
 });
 
-test('spreads the second replicas of one broker’s partitions over many brokers', () => {
+test('spreads the second replicas of one broker’s partitions over both of its peers', () => {
   const brokers = brokersOf([10], false);
   const lists = placeReplicas({ brokers, partitions: 200, replicationFactor: 2, random: new SeededRandom(5) });
-  const successors = new Set(lists.filter(([leader]) => leader === 1).map(([, next]) => next));
-  expect(successors.size).toBeGreaterThan(4);
+  for (const { id } of brokers) {
+    const successors = lists.filter(([leader]) => leader === id).map(([, next]) => next);
+    expect(successors.filter((next) => next === successors[0])).toHaveLength(10);
+    expect(successors).toHaveLength(20);
+  }
 });
 
 test('the same seed gives the same replica placement', () => {

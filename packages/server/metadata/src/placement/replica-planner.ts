@@ -13,9 +13,11 @@
  *   RP5  planning is idempotent, and does not change an assignment that already satisfies RP2 to RP4
  *   RP6  a broker that is not serving gets a new replica only if RP1 or RP2 requires it
  *
+ * Within these rules, new replicas go near the partition's other replicas on the ring (broker-ring.ts).
  * Balance is measured only over the partitions being planned. Other partitions are ignored.
  */
 import type { BrokerPlace } from '@barnabas/common';
+import { BrokerRing } from './broker-ring.js';
 import { failureDomains, keepsSpread, ledBy, pickBest, replaceReplica, serves, spreadRank } from './rules.js';
 import type { BrokerLiveness, Domains } from './rules.js';
 
@@ -56,11 +58,14 @@ interface Draft {
   readonly topic: string;
   readonly partition: number;
   readonly wanted: number;
+  /** The replicas before the plan. Any other replica must be copied anyway, so moving it again is free. */
+  readonly original: readonly number[];
   replicas: number[];
 }
 
 class Planner {
   readonly #domains: readonly Domains[];
+  readonly #ring: BrokerRing;
   readonly #serving: ReadonlySet<number>;
   /** The replica count of each broker, ordered by broker id. */
   readonly #loads: Map<number, number>;
@@ -68,6 +73,7 @@ class Planner {
   constructor(brokers: readonly PlannedBroker[]) {
     const sorted = [...brokers].sort((one, other) => one.id - other.id);
     this.#domains = failureDomains(sorted);
+    this.#ring = new BrokerRing(sorted);
     this.#serving = new Set(sorted.filter(serves).map(({ id }) => id));
     this.#loads = new Map(sorted.map(({ id }) => [id, 0]));
   }
@@ -77,16 +83,16 @@ class Planner {
     const spread = this.#complete([], wanted, (id) => [replicas.includes(id) ? 0 : 1, replicas.indexOf(id)]);
     const kept = [...new Set(replicas)].filter((id) => spread.includes(id));
     for (const id of kept) this.#count(id, 1);
-    return { topic, partition, wanted, replicas: kept };
+    return { topic, partition, wanted, original: replicas, replicas: kept };
   }
 
-  /** Adds each partition's missing replicas, on the least loaded brokers. */
+  /** Adds each partition's missing replicas, on the brokers that follow its first replica on the ring. */
   fill(drafts: readonly Draft[]): void {
     for (const draft of drafts) {
       const { replicas, wanted } = draft;
       draft.replicas = this.#complete(replicas, wanted, (id) => [
         this.#serving.has(id) ? 0 : 1,
-        this.#loads.get(id) ?? 0,
+        replicas[0] === undefined ? this.#loadOf(id) : this.#ring.stepsBetween(replicas[0], id),
       ]);
       for (const id of draft.replicas.slice(replicas.length)) this.#count(id, 1);
     }
@@ -106,9 +112,29 @@ class Planner {
 
   /** Moves single replicas to less loaded brokers as long as that improves the balance. */
   balance(drafts: readonly Draft[]): void {
+    for (let level = 0; level <= this.#ring.maxLevel; level++) while (this.#shiftNewReplicas(drafts, level));
     const byBroker = new Map<number, Set<Draft>>([...this.#loads.keys()].map((id) => [id, new Set()]));
     for (const draft of drafts) for (const id of draft.replicas) byBroker.get(id)?.add(draft);
     while (this.#moveOne(byBroker));
+  }
+
+  /** Moves each new replica to the emptiest broker of the neighborhood, if that improves the balance. */
+  #shiftNewReplicas(drafts: readonly Draft[], level: number): boolean {
+    let hasMoved = false;
+    for (const draft of drafts) {
+      for (const from of draft.replicas.filter((id) => !draft.original.includes(id))) {
+        const staying = draft.replicas.filter((id) => id !== from);
+        const improves = (to: number): boolean =>
+          this.#loadOf(from) - this.#loadOf(to) >= 2 &&
+          this.#serving.has(to) &&
+          keepsSpread(this.#domains, draft.replicas, from, to);
+        const to = pickBest(this.#ring.neighborhood(staying, level).filter(improves), (id) => [this.#loadOf(id)]);
+        if (to === undefined) continue;
+        this.#move(draft, from, to);
+        hasMoved = true;
+      }
+    }
+    return hasMoved;
   }
 
   #moveOne(byBroker: ReadonlyMap<number, Set<Draft>>): boolean {
@@ -129,15 +155,16 @@ class Planner {
     return false;
   }
 
-  /** Prefers moving a follower to moving a preferred leader, because that does not affect clients. */
+  /** Prefers a partition near the destination, and then a follower, because moving one does not affect clients. */
   #movable(held: ReadonlySet<Draft>, from: number, to: number): Draft | undefined {
-    let leader: Draft | undefined;
-    for (const draft of held) {
-      if (draft.replicas.includes(to) || !keepsSpread(this.#domains, draft.replicas, from, to)) continue;
-      if (draft.replicas[0] !== from) return draft;
-      leader ??= draft;
-    }
-    return leader;
+    return pickBest(
+      [...held].filter(({ replicas }) => !replicas.includes(to) && keepsSpread(this.#domains, replicas, from, to)),
+      ({ replicas, original }) => [
+        Number(original.includes(from)),
+        this.#ring.levelOf(to, replicas, from),
+        Number(replicas[0] === from),
+      ],
+    );
   }
 
   #move(draft: Draft, from: number, to: number): void {
@@ -147,7 +174,11 @@ class Planner {
   }
 
   #count(id: number, change: number): void {
-    this.#loads.set(id, (this.#loads.get(id) ?? 0) + change);
+    this.#loads.set(id, this.#loadOf(id) + change);
+  }
+
+  #loadOf(id: number): number {
+    return this.#loads.get(id) ?? 0;
   }
 }
 

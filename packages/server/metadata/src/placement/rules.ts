@@ -81,3 +81,14 @@ export function ledBy(replicas: readonly number[], leader: number): number[] {
 export function replaceReplica(replicas: readonly number[], from: number, to: number): number[] {
   return replicas.map((id) => (id === from ? to : id));
 }
+
+/** Groups brokers by rack or machine, keeping their order. */
+export function groupBrokers<T>(brokers: readonly T[], domainOf: (broker: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>();
+  for (const broker of brokers) {
+    const group = groups.get(domainOf(broker));
+    if (group === undefined) groups.set(domainOf(broker), [broker]);
+    else group.push(broker);
+  }
+  return groups;
+}
