@@ -24,9 +24,12 @@ export const RawMessage: MessageType<Uint8Array> = {
 /** Null until the message is first sent. */
 const sharedEncodings = new WeakMap<object, Uint8Array | null>();
 
-/** Marks a message that many streams send, so that they share its bytes. It must not be modified afterwards. */
-export function encodeOnce<T extends object>(message: T): T {
-  sharedEncodings.set(message, null);
+/**
+ * Marks a message that many streams send, so that they share its bytes. It must not be modified afterwards. `bytes` is
+ * its encoding, if the caller has that already.
+ */
+export function encodeOnce<T extends object>(message: T, bytes?: Uint8Array): T {
+  sharedEncodings.set(message, bytes ?? null);
   return message;
 }
 

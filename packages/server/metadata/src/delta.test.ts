@@ -81,6 +81,7 @@ test('the index agrees with a scan of the image, however the records are split i
       for (const id of new Set([0, 1, 2, 3, ...all.flatMap(({ partition }) => partition.replicas)])) {
         const own = (matches: (one: PartitionImage) => boolean) =>
           count((one) => one.replicas.includes(id) && matches(one));
+        expect([...index.partitionsOn(id)]).toEqual(all.filter(({ partition }) => partition.replicas.includes(id)));
         expect(index.ofBroker(id)).toEqual({
           replicas: own(() => true),
           removing: own((one) => one.removingReplicas.includes(id)),

@@ -123,11 +123,33 @@ export class PartitionIndex {
 
   /** The partitions in any of the conditions. It visits only the topics that have one. */
   *partitionsWith(...conditions: readonly PartitionCondition[]): Generator<PartitionAt, void, undefined> {
-    const mask = conditions.reduce((bits, condition) => bits | (1 << CONDITIONS.indexOf(condition)), 0);
     for (const topic of this.topicsWith(...conditions)) {
-      for (let number = 0; number < topic.partitions.length; number++) {
-        const partition = topic.partitions[number];
-        if (partition !== undefined && (conditionsOf(partition) & mask) !== 0) yield { topic, number, partition };
+      for (const number of this.numbersWith(topic, ...conditions))
+        yield { topic, number, partition: topic.partitions[number] as PartitionImage };
+    }
+  }
+
+  /** The numbers of the topic's partitions that are in any of the conditions. */
+  numbersWith({ partitions }: TopicImage, ...conditions: readonly PartitionCondition[]): number[] {
+    const mask = conditions.reduce((bits, condition) => bits | (1 << CONDITIONS.indexOf(condition)), 0);
+    const numbers: number[] = [];
+    partitions.forEach((partition, number) => {
+      if ((conditionsOf(partition) & mask) !== 0) numbers.push(number);
+    });
+    return numbers;
+  }
+
+  /**
+   * The partitions with a replica on the broker. This one scans, at about 10 ms for a million partitions, because a list
+   * for each broker would take more memory than the image.
+   */
+  *partitionsOn(brokerId: number): Generator<PartitionAt, void, undefined> {
+    let remaining = this.ofBroker(brokerId).replicas;
+    for (const topic of this.topics.values()) {
+      if (remaining === 0) return;
+      for (const number of numbersOn(topic, brokerId)) {
+        remaining--;
+        yield { topic, number, partition: topic.partitions[number] as PartitionImage };
       }
     }
   }
@@ -135,6 +157,14 @@ export class PartitionIndex {
   update(): PartitionIndexUpdate {
     return new PartitionIndexUpdate(this.contents);
   }
+}
+
+function numbersOn({ partitions }: TopicImage, brokerId: number): number[] {
+  const numbers: number[] = [];
+  partitions.forEach(({ replicas }, number) => {
+    for (const id of replicas) if (id === brokerId) numbers.push(number);
+  });
+  return numbers;
 }
 
 /** Collects the changes of one delta. */

@@ -9,20 +9,28 @@ import { internal } from '@barnabas/protocol';
 import { stateRecord } from './controller-state.js';
 import { MetadataDelta } from './delta.js';
 import { emptyImage } from './image.js';
-import type { MetadataImage, PartitionImage } from './image.js';
+import type { MetadataImage, PartitionImage, TopicImage } from './image.js';
 import { mirrorPartitionMessage, mirrorTopicMessage } from './mirror-records.js';
 
 const { ConfigRecordResourceType } = internal;
 
 /** The image's records; cluster id and features first, then brokers, topics and configurations. */
 export function* snapshotRecords(image: MetadataImage): Generator<internal.MetadataRecord, void, undefined> {
+  yield* recordsBeforeTopics(image);
+  for (const topic of image.topics.values()) yield* topicRecords(topic);
+  yield* recordsAfterTopics(image);
+}
+
+function* recordsBeforeTopics(image: MetadataImage): Generator<internal.MetadataRecord, void, undefined> {
   const { clusterId, recovery } = image;
   if (clusterId !== '')
     yield { record: { $case: 'clusterId', clusterId: { clusterId, ...(recovery && { recovery }) } } };
   for (const [name, level] of image.features)
     yield { record: { $case: 'featureLevel', featureLevel: { name, level } } };
   yield* brokerRecords(image);
-  yield* topicRecords(image);
+}
+
+function* recordsAfterTopics(image: MetadataImage): Generator<internal.MetadataRecord, void, undefined> {
   yield* configRecords(ConfigRecordResourceType.TOPIC, image.configs.topics);
   yield* configRecords(ConfigRecordResourceType.BROKER, image.configs.brokers);
   yield* configRecords(ConfigRecordResourceType.USER, image.configs.users);
@@ -45,21 +53,75 @@ export function* snapshotChunks(
   image: MetadataImage,
   chunkBytes: number,
 ): Generator<internal.MetadataSnapshotChunk, void, undefined> {
-  const chunk = (records: internal.MetadataRecord[], last: boolean) => {
-    return { endOffset: image.offset, term: image.term, records, last };
-  };
+  for (const { records, last } of inChunks(snapshotRecords(image), chunkBytes))
+    yield { endOffset: image.offset, term: image.term, records, last };
+}
+
+function* inChunks(
+  all: Iterable<internal.MetadataRecord>,
+  chunkBytes: number,
+): Generator<Pick<internal.MetadataSnapshotChunk, 'records' | 'last'>, void, undefined> {
   let records: internal.MetadataRecord[] = [];
   let bytes = 0;
-  for (const record of snapshotRecords(image)) {
+  for (const record of all) {
     if (bytes >= chunkBytes) {
-      yield chunk(records, false);
+      yield { records, last: false };
       records = [];
       bytes = 0;
     }
     records.push(record);
     bytes += estimatedRecordBytes(record);
   }
-  yield chunk(records, true);
+  yield { records, last: true };
+}
+
+/** A MetadataSnapshotChunk. In Protobuf, concatenating messages concatenates their lists. */
+export interface EncodedChunk {
+  readonly pieces: readonly Uint8Array[];
+  readonly isLast: boolean;
+}
+
+/** Encodes the snapshots of many readers. It encodes a topic once for all the images that share it. */
+export class SnapshotEncoder {
+  readonly #topics = new WeakMap<TopicImage, readonly Uint8Array[]>();
+
+  constructor(private readonly chunkBytes: number) {}
+
+  *chunksOf(image: MetadataImage): Generator<EncodedChunk, void, undefined> {
+    const chunk = (pieces: readonly Uint8Array[], last: boolean): EncodedChunk => {
+      const rest = { endOffset: image.offset, term: image.term, records: [], last };
+      return { pieces: [...pieces, internal.MetadataSnapshotChunk.encode(rest).finish()], isLast: last };
+    };
+    let pieces: Uint8Array[] = [];
+    let bytes = 0;
+    for (const piece of this.#piecesOf(image)) {
+      if (bytes >= this.chunkBytes) {
+        yield chunk(pieces, false);
+        pieces = [];
+        bytes = 0;
+      }
+      pieces.push(piece);
+      bytes += piece.length;
+    }
+    yield chunk(pieces, true);
+  }
+
+  *#piecesOf(image: MetadataImage): Generator<Uint8Array, void, undefined> {
+    yield* this.#encode(recordsBeforeTopics(image));
+    for (const topic of image.topics.values()) {
+      const pieces = this.#topics.get(topic) ?? [...this.#encode(topicRecords(topic))];
+      this.#topics.set(topic, pieces);
+      yield* pieces;
+    }
+    yield* this.#encode(recordsAfterTopics(image));
+  }
+
+  *#encode(all: Iterable<internal.MetadataRecord>): Generator<Uint8Array, void, undefined> {
+    for (const { records } of inChunks(all, this.chunkBytes)) {
+      if (records.length > 0)
+        yield internal.MetadataSnapshotChunk.encode({ endOffset: 0, term: 0, records, last: false }).finish();
+    }
+  }
 }
 
 /** Builds an image from a snapshot's chunks, which must arrive in order. */
@@ -117,37 +179,36 @@ function* brokerRecords(image: MetadataImage): Generator<internal.MetadataRecord
   }
 }
 
-function* topicRecords(image: MetadataImage): Generator<internal.MetadataRecord, void, undefined> {
-  for (const { id: topicId, name, partitions, mirror } of image.topics.values()) {
-    yield { record: { $case: 'topic', topic: { topicId, name } } };
-    if (mirror !== undefined) {
-      yield { record: { $case: 'mirrorTopic', mirrorTopic: mirrorTopicMessage(topicId, mirror) } };
-    }
-    for (const [partition, state] of partitions.entries()) {
-      const { leader, leaderEpoch, partitionEpoch, uncleanLeaderEpoch } = state;
-      const lists = {
-        replicas: [...state.replicas],
-        isr: [...state.isr],
-        addingReplicas: [...state.addingReplicas],
-        removingReplicas: [...state.removingReplicas],
-        eligibleLeaderReplicas: [...state.eligibleLeaderReplicas],
-        lastKnownElr: [...state.lastKnownElr],
-        offlineReplicas: [...state.offlineReplicas],
-        lostReplicas: lostReplicaMessages(state.lostReplicas),
-      };
-      const mirrored = state.mirror && { mirror: mirrorPartitionMessage(state.mirror) };
-      const record = {
-        topicId,
-        partition,
-        leader,
-        leaderEpoch,
-        partitionEpoch,
-        uncleanLeaderEpoch,
-        ...lists,
-        ...mirrored,
-      };
-      yield { record: { $case: 'partition', partition: record } };
-    }
+function* topicRecords({
+  id: topicId,
+  name,
+  partitions,
+  mirror,
+}: TopicImage): Generator<internal.MetadataRecord, void, undefined> {
+  yield { record: { $case: 'topic', topic: { topicId, name } } };
+  if (mirror !== undefined) {
+    yield { record: { $case: 'mirrorTopic', mirrorTopic: mirrorTopicMessage(topicId, mirror) } };
+  }
+  let partition = 0;
+  for (const state of partitions) {
+    const record: internal.PartitionRecord = {
+      topicId,
+      partition: partition++,
+      leader: state.leader,
+      leaderEpoch: state.leaderEpoch,
+      partitionEpoch: state.partitionEpoch,
+      uncleanLeaderEpoch: state.uncleanLeaderEpoch,
+      replicas: state.replicas.slice(),
+      isr: state.isr.slice(),
+      addingReplicas: state.addingReplicas.slice(),
+      removingReplicas: state.removingReplicas.slice(),
+      eligibleLeaderReplicas: state.eligibleLeaderReplicas.slice(),
+      lastKnownElr: state.lastKnownElr.slice(),
+      offlineReplicas: state.offlineReplicas.slice(),
+      lostReplicas: lostReplicaMessages(state.lostReplicas),
+    };
+    if (state.mirror !== undefined) record.mirror = mirrorPartitionMessage(state.mirror);
+    yield { record: { $case: 'partition', partition: record } };
   }
 }
 

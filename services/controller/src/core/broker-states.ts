@@ -15,9 +15,15 @@ export interface BrokerStates {
   isUp(broker: number): boolean;
 }
 
-export function brokerStatesOf(image: MetadataImage): BrokerStates {
-  const liveBrokers = [...image.brokers.values()].filter(isUp);
+const statesByBrokers = new WeakMap<MetadataImage['brokers'], BrokerStates>();
+
+export function brokerStatesOf({ brokers }: MetadataImage): BrokerStates {
+  const known = statesByBrokers.get(brokers);
+  if (known !== undefined) return known;
+  const liveBrokers = [...brokers.values()].filter(isUp);
   const upIds = new Set(liveBrokers.map(({ id }) => id));
   const serving = new Set(liveBrokers.filter(serves).map(({ id }) => id));
-  return { serves: (id) => serving.has(id), isUp: (id) => upIds.has(id) };
+  const states: BrokerStates = { serves: (id) => serving.has(id), isUp: (id) => upIds.has(id) };
+  statesByBrokers.set(brokers, states);
+  return states;
 }

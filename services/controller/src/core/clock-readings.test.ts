@@ -35,7 +35,7 @@ function cluster(
   const expiryErrors = () =>
     brokers.map(({ clock }) => (clock.expiryNow() === 0 ? 'off' : clock.expiryNow() - time.now()));
   const timestampErrors = () => brokers.map(({ clock }) => clock.now() - time.now());
-  return { time, ahead, brokers, warnings, heartbeats, expiryErrors, timestampErrors };
+  return { time, readings, ahead, brokers, warnings, heartbeats, expiryErrors, timestampErrors };
 }
 
 describe.each([MONTH_MS, -MONTH_MS])('a clock that is %d ms ahead', (errorMs) => {
@@ -174,4 +174,51 @@ test('clocks that are all corrected delete by their former time for an hour', ()
   time.advance(HOUR_MS);
   heartbeats();
   expect(expiryErrors()).toEqual([MONTH_MS, MONTH_MS, MONTH_MS]);
+});
+
+describe('a large cluster', () => {
+  const ids = Array.from({ length: 60 }, (_, index) => index + 1);
+
+  test('gives each broker a few clocks, without looking at all brokers for each heartbeat', () => {
+    const { time, readings, brokers, heartbeats, expiryErrors } = cluster(ids, 99);
+    heartbeats();
+    time.advance(2_000);
+    let visits = 0;
+    const counted = {
+      *[Symbol.iterator]() {
+        visits++;
+        yield* brokers;
+      },
+    };
+    for (const broker of brokers) {
+      const others = readings.othersOf(broker, counted, { nodeId: 99, timeMs: time.now() }, time.monotonic());
+      expect(others.readings.length).toBeLessThan(10);
+    }
+    expect(visits).toBe(1);
+    expect(expiryErrors()).toEqual(ids.map(() => 0));
+  });
+
+  test.each([1, 10, 29])('outvotes %d clocks that are wrong by the same amount', (count) => {
+    const wrong = ids.slice(-count);
+    const { time, heartbeats, expiryErrors, timestampErrors } = cluster(
+      ids,
+      99,
+      Object.fromEntries(wrong.map((id) => [id, MONTH_MS])),
+    );
+    heartbeats();
+    time.advance(2_000);
+    heartbeats();
+    expect(expiryErrors()).toEqual(ids.map((id) => (wrong.includes(id) ? 'off' : 0)));
+    expect(timestampErrors()).toEqual(ids.map(() => 0));
+  });
+
+  test('reports at once a clock outside the sample that jumps', () => {
+    const { time, ahead, warnings, heartbeats } = cluster(ids, 99);
+    heartbeats();
+    time.advance(2_000);
+    heartbeats();
+    ahead[60] = MONTH_MS;
+    heartbeats([60, 1]);
+    expect(warnings).toContain("1: System clocks of other nodes differ from this node's");
+  });
 });

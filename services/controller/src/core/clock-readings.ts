@@ -6,6 +6,8 @@
  * Invariants:
  *   CKR1  nodes that are known to share a clock have one reading
  *   CKR2  a clock that may be the asking broker's own never helps it to outvote an earlier or an unknown clock
+ *   CKR3  in a large cluster, a broker gets only a sample of the clocks that agree with the median. The sample outvotes
+ *         all other clocks and all awaited ones together, as the whole would
  */
 import { MAX_CLOCK_SKEW_MS, machineOf } from '@barnabas/common';
 import type { BrokerPlace } from '@barnabas/common';
@@ -18,11 +20,15 @@ const STARTUP_WAIT_MS = 300_000;
 /** Nodes with the same id or machine name share a clock if their readings are this close. */
 const SAME_CLOCK_MS = 10_000;
 
+/** The sample has this many more machines than there are brokers that could vote against it. */
+const SAMPLE_MARGIN = 8;
+const SAMPLE_LIFETIME_MS = 1_000;
+
 export interface ControllerClock {
   /** barnabas.machine. */
-  readonly machine: string | undefined;
-  /** The system time minus the monotonic time, when the controller started. */
-  readonly originMs: number;
+  readonly machine?: string | undefined;
+  /** The system time minus the monotonic time, when the controller started. Default: at its first reading. */
+  readonly originMs?: number;
 }
 
 /** `timeMs` is absent for a broker of an earlier release. */
@@ -32,16 +38,29 @@ interface BrokerReading extends internal.ClockReading {
   readonly place: BrokerPlace;
 }
 
+type Broker = BrokerPlace & { readonly fenced: boolean };
+
+interface Sample {
+  readonly atMs: number;
+  /** The median time minus the monotonic time. */
+  readonly originMs: number;
+  readonly brokers: readonly Broker[];
+  /** The brokers that are left out, by machine. */
+  readonly omitted: ReadonlyMap<string, readonly Broker[]>;
+  readonly omittedIds: ReadonlySet<number>;
+}
+
 export class ClockReadings {
   readonly #reports = new Map<number, Report & { readonly atMs: number }>();
   readonly #machine: string | undefined;
   /** Machine names whose nodes have had different clocks, and so may stand for several machines. */
   readonly #ambiguousNames = new Set<string>();
   /** The controller's origin when brokers last confirmed its clock. */
-  #originMs: number;
+  #originMs: number | undefined;
+  #sample: Sample | undefined;
   #firstAtMs: number | undefined;
 
-  constructor({ machine, originMs }: ControllerClock) {
+  constructor({ machine, originMs }: ControllerClock = {}) {
     this.#machine = machine;
     this.#originMs = originMs;
   }
@@ -49,6 +68,7 @@ export class ClockReadings {
   /** Called when this controller becomes active. */
   forget(): void {
     this.#reports.clear();
+    this.#sample = undefined;
     this.#ambiguousNames.clear();
     this.#firstAtMs = undefined;
   }
@@ -56,16 +76,19 @@ export class ClockReadings {
   recordHeartbeat(brokerId: number, { timeMs, hasClockJumped }: Report, monotonicMs: number): void {
     this.#firstAtMs ??= monotonicMs;
     this.#reports.set(brokerId, { timeMs, hasClockJumped, atMs: monotonicMs });
+    const sample = this.#sample;
+    if (sample?.omittedIds.has(brokerId) === true && !isOrdinary(timeMs, hasClockJumped, sample.originMs + monotonicMs))
+      this.#sample = undefined;
   }
 
   /** The clocks of all machines except the one of the broker that asks. */
   othersOf(
     asker: BrokerPlace,
-    brokers: Iterable<BrokerPlace & { readonly fenced: boolean }>,
+    brokers: Iterable<Broker>,
     controller: internal.ClockReading,
     monotonicMs: number,
   ): internal.OtherClocks {
-    const registered = [...brokers];
+    const registered = this.#relevantTo(asker, brokers, controller, monotonicMs);
     const all = registered.flatMap((broker) => this.#readingOf(broker, monotonicMs) ?? []);
     const isElsewhere = (place: BrokerPlace): boolean => machineOf(place) !== machineOf(asker);
     const ownMs = all.find(({ nodeId }) => nodeId === asker.id)?.timeMs ?? controller.timeMs;
@@ -78,7 +101,7 @@ export class ClockReadings {
     const isContested = yetToStart > 0 || all.some(({ timeMs }) => timeMs < ownMs - MAX_CLOCK_SKEW_MS);
     const mayCountIfShared = ({ timeMs }: internal.ClockReading): boolean => !isContested || !agree(timeMs, ownMs);
     const byMachine = new Map<string, BrokerReading[]>();
-    for (const one of all) byMachine.set(machineOf(one.place), [...(byMachine.get(machineOf(one.place)) ?? []), one]);
+    for (const one of all) addTo(byMachine, machineOf(one.place), one);
     const readings = [...byMachine].flatMap(([machine, group]) => {
       const name = group[0]?.place.machine ?? '';
       if (name !== '' && !isOneClock(name === this.#machine ? [...group, controller] : group))
@@ -98,7 +121,51 @@ export class ClockReadings {
     };
   }
 
-  #readingOf(place: BrokerPlace & { readonly fenced: boolean }, monotonicMs: number): BrokerReading | undefined {
+  /** All brokers, or else the sample and the asker's machine. */
+  #relevantTo(
+    asker: BrokerPlace,
+    brokers: Iterable<Broker>,
+    controller: internal.ClockReading,
+    monotonicMs: number,
+  ): readonly Broker[] {
+    if (this.#sample === undefined || monotonicMs - this.#sample.atMs >= SAMPLE_LIFETIME_MS) {
+      const registered = [...brokers];
+      this.#sample = this.#sampleOf(registered, controller, monotonicMs);
+      if (this.#sample === undefined) return registered;
+    }
+    const all = [...this.#sample.brokers, ...(this.#sample.omitted.get(machineOf(asker)) ?? [])];
+    return all.some(({ id }) => id === asker.id) ? all : [...all, { ...asker, fenced: true }];
+  }
+
+  /** Enforces CKR3. Undefined if no machine can be left out. */
+  #sampleOf(registered: readonly Broker[], controller: internal.ClockReading, atMs: number): Sample | undefined {
+    const silent = registered.filter(({ id, fenced }) => !fenced && !this.#reports.has(id));
+    if (this.#reports.size <= silent.length + SAMPLE_MARGIN) return undefined;
+    const readings = registered.flatMap((broker) => {
+      const reading = this.#readingOf(broker, atMs);
+      return reading === undefined ? [] : [{ broker, reading }];
+    });
+    const medianMs = readings.map(({ reading }) => reading.timeMs).sort((a, b) => a - b)[readings.length >> 1] ?? 0;
+    const byMachine = new Map<string, Broker[]>();
+    /** The machines that are always included: those with an unusual clock, and those that may be the controller's. */
+    const special = new Set<string>();
+    for (const { broker, reading } of readings) {
+      addTo(byMachine, machineOf(broker), broker);
+      const isBeside =
+        broker.id === controller.nodeId || (this.#machine !== undefined && broker.machine === this.#machine);
+      if (isBeside || !isOrdinary(reading.timeMs, reading.hasJumped, medianMs)) special.add(machineOf(broker));
+    }
+    const brokers = [...silent, ...[...special].flatMap((machine) => byMachine.get(machine) ?? [])];
+    const ordinary = [...byMachine].filter(([machine]) => !special.has(machine));
+    const omitted = new Map(ordinary.splice(brokers.length + SAMPLE_MARGIN));
+    if (omitted.size === 0) return undefined;
+    for (const [, group] of ordinary) brokers.push(...group);
+    const included = new Set(brokers.map(({ id }) => id));
+    const omittedIds = new Set(registered.map(({ id }) => id).filter((id) => !included.has(id)));
+    return { atMs, originMs: medianMs - atMs, brokers, omitted, omittedIds };
+  }
+
+  #readingOf(place: Broker, monotonicMs: number): BrokerReading | undefined {
     const report = this.#reports.get(place.id);
     if (report?.timeMs === undefined) return undefined;
     const ageMs = monotonicMs - report.atMs;
@@ -120,12 +187,23 @@ export class ClockReadings {
   ): internal.ClockReading {
     const voters = brokers.filter(({ hasJumped }) => hasJumped !== true);
     const isConfirmed = voters.length > 0 && voters.every(({ timeMs }) => agree(timeMs, controller.timeMs));
-    if (isConfirmed) this.#originMs = controller.timeMs - monotonicMs;
+    if (isConfirmed || this.#originMs === undefined) this.#originMs = controller.timeMs - monotonicMs;
     return { ...controller, hasJumped: !agree(controller.timeMs, this.#originMs + monotonicMs) };
   }
 }
 
 const agree = (oneMs: number, otherMs: number): boolean => Math.abs(oneMs - otherMs) <= MAX_CLOCK_SKEW_MS;
+
+/** All ordinary clocks are one clock. A broker of an earlier release reports no time, and so has no vote. */
+function isOrdinary(timeMs: number | undefined, hasJumped: boolean | undefined, medianMs: number): boolean {
+  return hasJumped !== true && Math.abs((timeMs ?? medianMs) - medianMs) <= SAME_CLOCK_MS / 2;
+}
+
+function addTo<T>(groups: Map<string, T[]>, key: string, item: T): void {
+  const group = groups.get(key);
+  if (group === undefined) groups.set(key, [item]);
+  else group.push(item);
+}
 
 function isOneClock(readings: readonly internal.ClockReading[]): boolean {
   const times = readings.map(({ timeMs }) => timeMs);

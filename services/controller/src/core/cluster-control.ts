@@ -1,6 +1,7 @@
 /**
  * Broker lifecycle: registration, heartbeats, fencing and controlled shutdown. Methods return decisions and modify only
- * the sessions, which are not replicated and learn of contacts through `recordContact` (broker-sessions.ts).
+ * state that is not replicated: the sessions (broker-sessions.ts), and the elections that a decision has left for later
+ * slices (pending-elections.ts).
  * Protocol: docs/protocols/metadata.md, section 2.
  *
  * Broker states and all legal transitions:
@@ -9,8 +10,8 @@
  *   fenced     → unfenced    heartbeat: it has applied its own registration and is ready to serve. After a rollback
  *                            of the metadata, it may have to wait for other brokers (rollback-reports.ts)
  *   unfenced   → fenced      heartbeat: it asks to be fenced; or no heartbeat for broker.session.timeout.ms
- *   unfenced   → leaving     heartbeat: it asks to shut down; its leaderships move in the same batch
- *   leaving    → fenced      heartbeat, once the other brokers have applied that batch; or its session expires
+ *   unfenced   → leaving     heartbeat: it asks to shut down; its leaderships move
+ *   leaving    → fenced      heartbeat, once the other brokers have applied those moves; or its session expires
  * On each heartbeat, an unfenced broker with a full disk hands its leaderships to replicas that have free space, and
  * its replicas on a hung disk leave the ISR.
  *
@@ -19,17 +20,18 @@
  */
 import { partitionDataId, present } from '@barnabas/common';
 import { completeReplicasOf, outdatedReplica } from '@barnabas/metadata';
-import type { BrokerImage, EndpointImage, MetadataImage } from '@barnabas/metadata';
+import type { BrokerImage, EndpointImage, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import type { BrokerSessions } from './broker-sessions.js';
 import { serves } from './broker-states.js';
 import { checkRegistration } from './broker-registration.js';
 import { Plan, reply } from './decision.js';
-import type { Decision } from './decision.js';
+import type { Decision, Unit } from './decision.js';
 import { DiskGenerations } from './disk-generations.js';
-import { isFirstActivationAfter, isRolledBack, skipAhead } from './metadata-rollback.js';
-import { changePartitions, reelect } from './leader-election.js';
+import { isFirstActivationAfter, isRolledBack, skippedLeaderEpochs, skippedProducerIds } from './metadata-rollback.js';
+import { PartitionElections, reportedPartitions } from './leader-election.js';
+import { PendingElections } from './pending-elections.js';
 import type { FullReplicas } from './full-disk-replicas.js';
 import type { ControllerSettings } from './settings.js';
 import { StalledDisks } from './stalled-disks.js';
@@ -38,12 +40,39 @@ import { configuredAsRegistered } from './topic-rules.js';
 export class ClusterControl {
   readonly stalledDisks = new StalledDisks();
   readonly #generations = new DiskGenerations();
+  #pending = new PendingElections();
+  /** The incarnations whose unfinished registrations have revealed a rollback, which their own slices could hide. */
+  readonly #reportingRollback = new Map<number, string>();
 
   constructor(
     private readonly settings: ControllerSettings,
     private readonly sessions: BrokerSessions,
     private readonly full: FullReplicas,
+    /** The most partitions that one decision changes. With a limit, the caller must run `continueElections`. */
+    public sliceSize = Infinity,
   ) {}
+
+  /** Whether earlier decisions have left partitions for `continueElections`. */
+  get hasPendingElections(): boolean {
+    return !this.#pending.isEmpty;
+  }
+
+  /** Decides the next slice of the pending elections. */
+  continueElections(image: MetadataImage): Decision<void> {
+    const plan = new Plan(image);
+    plan.addAll(this.#pending.takeSlice(this.#electionsIn(image), this.sliceSize));
+    return plan.decide(undefined);
+  }
+
+  /** Called when this controller becomes active, because its first record must be the activation. */
+  forgetElections(): void {
+    this.#pending = new PendingElections();
+  }
+
+  /** Makes every partition pending. Call it when slices that were decided may not have been committed. */
+  restartElections(image: MetadataImage): void {
+    this.#pending.add(image.topics.values(), 'all');
+  }
 
   register(
     image: MetadataImage,
@@ -64,7 +93,8 @@ export class ClusterControl {
     const plan = new Plan(image);
     const { brokerId, incarnationId, rack, endpoints, features, flushIntervalMessages } = request;
     const { logDirectoryId, machine, seen, forgotten } = request;
-    const isForgotten = seen !== undefined && (forgotten?.isCertain === true || isRolledBack(image, brokerId, seen));
+    const isCertain = forgotten?.isCertain === true || this.#reportingRollback.get(brokerId) === incarnationId;
+    const isForgotten = seen !== undefined && (isCertain || isRolledBack(image, brokerId, seen));
     this.sessions.rollback.recordRegistration(brokerId, isForgotten ? seen.metadataOffset : 0);
     if (isForgotten) this.sessions.rollback.recordRollback();
     if (isForgotten && forgotten !== undefined && (isSameDisk || existing === undefined))
@@ -72,12 +102,30 @@ export class ClusterControl {
     const brokerEpoch = plan.nextOffset;
     const registration = { endpoints, rack, features, flushIntervalMessages, logDirectoryId, diskGeneration, machine };
     const registerBroker = { brokerId, incarnationId, brokerEpoch, fenced: true, ...registration };
-    plan.add([{ record: { $case: 'registerBroker', registerBroker } }]);
+    const registered = new Plan(plan.image);
+    const record: internal.MetadataRecord = { record: { $case: 'registerBroker', registerBroker } };
+    registered.add([record]);
     const incomplete = new Set(isForgotten ? forgotten?.incompleteReplicas : []);
-    if (existing !== undefined) this.#onBrokerRestarted(plan, existing, request, incomplete);
-    if (!isForgotten) return plan.decide({ brokerEpoch, ...known });
-    skipAhead(plan, { brokerId, brokerEpoch }, seen);
-    return plan.decide({ brokerEpoch, ...known, isMetadataOlder: true });
+    let changes = existing === undefined ? [] : this.#restartChanges(registered.image, existing, request, incomplete);
+    if (isForgotten) {
+      registered.addAll(changes);
+      changes = [...changes, ...skippedLeaderEpochs(registered.image, seen, this.sliceSize + 1 - changes.length)];
+    }
+    const response = { brokerEpoch, ...known, ...(isForgotten && { isMetadataOlder: true }) };
+    // Only the request tells what the broker has lost, and a retry changes nothing once the broker is registered. The
+    // registration is therefore committed together with the last of its changes, and earlier slices only fence it.
+    if (changes.length > this.sliceSize) {
+      if (existing?.fenced === false) plan.add([this.#change(existing, { fenced: true })]);
+      plan.addAll(changes.slice(0, this.sliceSize));
+      // The broker may never complete its registration.
+      if (existing?.fenced === false) this.#pending.add(image.topics.values(), [brokerId]);
+      if (isForgotten) this.#reportingRollback.set(brokerId, incarnationId);
+      return plan.decideSlice(response, true);
+    }
+    this.#reportingRollback.delete(brokerId);
+    const producerIds = isForgotten ? [skippedProducerIds(image, { brokerId, brokerEpoch }, seen)] : [];
+    plan.add([record, ...changes.flat(), ...producerIds]);
+    return plan.decide(response);
   }
 
   /** Returns the broker's registration, or throws if it is missing or the epoch is stale. */
@@ -132,7 +180,7 @@ export class ClusterControl {
     return hasUnusableDisk ? this.#handOver(image, broker, response) : reply(response);
   }
 
-  /** Fences the brokers whose sessions have expired and updates all their partitions. */
+  /** Fences the brokers whose sessions have expired and starts to update their partitions. */
   expireSessions(image: MetadataImage, nowMs: number): Decision<readonly number[]> {
     const plan = new Plan(image);
     const expired = this.sessions.expired(image, nowMs);
@@ -145,9 +193,8 @@ export class ClusterControl {
    * that broker's leaderships.
    */
   repair(image: MetadataImage): Decision<void> {
-    const plan = new Plan(image);
-    this.#reelect(plan, () => true);
-    return plan.decide(undefined);
+    this.restartElections(image);
+    return this.continueElections(image);
   }
 
   #rejectDuplicate(existing: BrokerImage, request: internal.RegisterBrokerRequest, nowMs: number): void {
@@ -167,10 +214,11 @@ export class ClusterControl {
   #unfence(image: MetadataImage, broker: BrokerImage): Decision<internal.BrokerHeartbeatResponse> {
     const plan = new Plan(image);
     plan.add([this.#change(broker, { fenced: false })]);
-    this.#reelect(
-      plan,
-      ({ leader, replicas }) => replicas.includes(broker.id) && !serves(plan.image.brokers.get(leader)),
+    const { topics, brokers } = plan.image;
+    const hasAbsentLeader = [...brokers.values()].some(
+      (one) => !serves(one) && topics.index.ofBroker(one.id).leaders > 0,
     );
+    this.#reelect(plan, hasAbsentLeader ? topics.values() : topics.index.topicsWith('leaderless'), [broker.id]);
     return plan.decide({ caughtUp: true, fenced: false, shouldShutDown: false });
   }
 
@@ -181,19 +229,26 @@ export class ClusterControl {
     response: internal.BrokerHeartbeatResponse,
   ): Decision<internal.BrokerHeartbeatResponse> {
     const plan = new Plan(image);
-    const { full, stalledDisks } = this;
-    changePartitions(
-      plan,
-      this.settings.defaults,
-      (partitionRef, { brokerStates }) =>
-        stalledDisks.mustLeaveIsr(id, partitionRef, brokerStates) ? { hung: id } : undefined,
-      full,
+    const { full, stalledDisks, sliceSize } = this;
+    const elections = this.#electionsIn(image);
+    const hung = elections.changeAll(
+      reportedPartitions(
+        image,
+        stalledDisks.hungDisksOf(id).flatMap(({ topics }) => topics),
+      ),
+      (partitionRef) =>
+        stalledDisks.mustLeaveIsr(id, partitionRef, elections.brokerStates) ? { hung: id } : undefined,
+      sliceSize,
     );
-    this.#reelect(plan, ({ leader, isr }, { topic, number }) => {
-      const isFull = (broker: number): boolean => full.has(broker, topic.id, number);
-      return leader === id && isFull(id) && !isr.every(isFull);
-    });
-    return plan.decide(response);
+    plan.addAll(hung);
+    const handedOver = this.#electionsIn(plan.image).changeAll(
+      reportedPartitions(plan.image, full.of(id)),
+      ({ topic, number, partition: { leader, isr } }) =>
+        leader === id && !isr.every((broker) => full.has(broker, topic.id, number)) ? {} : undefined,
+      sliceSize - hung.length,
+    );
+    plan.addAll(handedOver);
+    return plan.decideSlice(response, hung.length + handedOver.length >= sliceSize);
   }
 
   #beginShutdown(
@@ -236,36 +291,31 @@ export class ClusterControl {
     const peers = new Set(forgotten.incompletePeers);
     if (peers.size === 0) return;
     const isRecent = isFirstActivationAfter(plan.image, forgotten.sharedActivationId);
+    const reported = reportsByPeer(peers);
     for (const peer of plan.image.brokers.keys()) {
-      changePartitions(
-        plan,
-        this.settings.defaults,
-        ({ topic, number, partition }) => {
-          const id = `${partitionDataId({ topicId: topic.id, partition: number })}/${peer}`;
-          if (!peers.has(id)) return undefined;
-          if (partition.isr.includes(brokerId)) return { mayMissRecords: peer };
-          const isLost =
-            isRecent &&
-            this.sessions.rollback.isCurrent(brokerId, peer) &&
-            completeReplicasOf(partition).includes(peer);
-          return isLost ? { lost: outdatedReplica(peer) } : undefined;
-        },
-        this.full,
-      );
+      const partitions = reportedPartitions(plan.image, reported.get(peer) ?? []);
+      const units = this.#electionsIn(plan.image).changeAll(partitions, ({ partition }) => {
+        if (partition.isr.includes(brokerId)) return { mayMissRecords: peer };
+        const isLost =
+          isRecent && this.sessions.rollback.isCurrent(brokerId, peer) && completeReplicasOf(partition).includes(peer);
+        return isLost ? { lost: outdatedReplica(peer) } : undefined;
+      });
+      plan.addAll(units);
     }
   }
 
   /**
-   * Updates partitions for a new incarnation, since the previous one may still be their leader. After an unclean
+   * Returns the changes for a new incarnation, since the previous one may still lead partitions. After an unclean
    * shutdown the broker may have lost unsynced writes. With a different log directory it has lost everything. Its
    * `incomplete` replicas fell out of sync, or were removed, in changes that this log has forgotten.
+   * It stops at one change more than a slice.
    */
-  #onBrokerRestarted(
-    plan: Plan,
+  #restartChanges(
+    image: MetadataImage,
     earlier: BrokerImage,
     request: internal.RegisterBrokerRequest,
     incomplete: ReadonlySet<string>,
-  ): void {
+  ): Unit[] {
     const { id } = earlier;
     const { previousBrokerEpoch, logDirectoryId = earlier.logDirectoryId } = request;
     // Registrations from earlier versions have no directory id. Assume that the disk is the same.
@@ -275,10 +325,10 @@ export class ClusterControl {
     const lost = hasLostDisk ? { lost: { brokerId: id, fromOffset, toOffset: undefined } } : {};
     const asRegistered = configuredAsRegistered(earlier);
     const wasUnclean = previousBrokerEpoch !== earlier.epoch;
-    changePartitions(
-      plan,
-      this.settings.defaults,
-      ({ topic, number, partition }, elections) => {
+    const elections = this.#electionsIn(image);
+    return elections.changeAll(
+      image.topics.index.partitionsOn(id),
+      ({ topic, number, partition }) => {
         const { leader, isr, eligibleLeaderReplicas, offlineReplicas } = partition;
         const counts = leader === id || isr.includes(id) || eligibleLeaderReplicas.includes(id);
         if (!counts && !offlineReplicas.includes(id)) return undefined;
@@ -287,7 +337,7 @@ export class ClusterControl {
         const mayMissRecords = wasUnclean && counts && elections.rulesOf(topic).mayLoseWrites(asRegistered);
         return { restarted: id, ...(mayMissRecords ? { mayMissRecords: id } : {}), ...lost };
       },
-      this.full,
+      this.sliceSize + 1,
     );
   }
 
@@ -301,11 +351,19 @@ export class ClusterControl {
   }
 
   #moveAwayFrom(plan: Plan, ...ids: readonly number[]): void {
-    this.#reelect(plan, ({ leader, isr }) => ids.includes(leader) || isr.some((id) => ids.includes(id)));
+    const { topics } = plan.image;
+    if (ids.some((id) => topics.index.ofBroker(id).replicas > 0)) this.#reelect(plan, topics.values(), ids);
   }
 
-  #reelect(plan: Plan, affects: Parameters<typeof reelect>[2]): void {
-    reelect(plan, this.settings.defaults, affects, this.full);
+  /** Plans the first slice, unless earlier elections are pending. Many brokers may change in one turn. */
+  #reelect(plan: Plan, topics: Iterable<TopicImage>, brokerIds: readonly number[]): void {
+    const isFirst = this.#pending.isEmpty;
+    this.#pending.add(topics, brokerIds);
+    if (isFirst) plan.addAll(this.#pending.takeSlice(this.#electionsIn(plan.image), this.sliceSize));
+  }
+
+  #electionsIn(image: MetadataImage): PartitionElections {
+    return new PartitionElections(image, this.settings.defaults, this.full);
   }
 
   #recordGeneration<T>(image: MetadataImage, broker: BrokerImage, response: T): Decision<T> {
@@ -327,6 +385,19 @@ export class ClusterControl {
     };
     return { record: { $case: 'brokerRegistrationChange', brokerRegistrationChange } };
   }
+}
+
+/** Groups entries of the form TOPIC_ID/PARTITION/PEER by peer. Ignores any other entry. */
+function reportsByPeer(entries: Iterable<string>): ReadonlyMap<number, { topicId: string; partitions: number[] }[]> {
+  const reports = new Map<number, { topicId: string; partitions: number[] }[]>();
+  for (const entry of entries) {
+    const [, topicId, partition, peer] = /^(.*)\/(\d+)\/(\d+)$/.exec(entry) ?? [];
+    if (topicId === undefined) continue;
+    const report = reports.get(Number(peer)) ?? [];
+    reports.set(Number(peer), report);
+    report.push({ topicId, partitions: [Number(partition)] });
+  }
+  return reports;
 }
 
 function isSame(existing: BrokerImage, request: internal.RegisterBrokerRequest): boolean {

@@ -23,6 +23,13 @@ test('invariants hold and no committed record is lost under random broker and re
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(runs(20, 0));
 });
 
+test('invariants hold and no committed record is lost if other events happen between the slices of elections', () => {
+  let elections = 0;
+  for (let seed = 1; seed <= runs(SEEDS); seed++)
+    elections += runCluster(seed, { sliceSize: 1 + (seed % 3), steps: 250 }).elections.isr;
+  expect(elections).toBeGreaterThan(runs(20, 0));
+});
+
 test.each(['watermark-below-min-isr', 'early-admission'] as const)(
   'the controller’s invariant checks detect the injected bug %s',
   (bug) => {

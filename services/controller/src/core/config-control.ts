@@ -38,6 +38,7 @@ export function alterConfigs(
   image: MetadataImage,
   request: v1.IncrementalAlterConfigsRequest,
   { defaults, policies, groupLimits }: Pick<ControllerSettings, 'defaults' | 'policies' | 'groupLimits'>,
+  sliceSize = Infinity,
 ): Decision<Results> {
   if (request.resources.length > MAX_CONFIG_RESOURCES_PER_REQUEST) {
     throw new BarnabasError(
@@ -48,7 +49,10 @@ export function alterConfigs(
   const plan = new Plan(image);
   const counts = new Map<string, number>();
   for (const { resource } of request.resources) counts.set(idOf(resource), (counts.get(idOf(resource)) ?? 0) + 1);
+  let isUnfinished = false;
   const results = request.resources.map(({ resource, ops }): v1.IncrementalAlterConfigsResult => {
+    // The request will be decided again, which changes nothing for the resources that are done.
+    if (isUnfinished) return { resource, error: undefined };
     try {
       if ((counts.get(idOf(resource)) ?? 0) > 1) {
         throw new BarnabasError('INVALID_REQUEST', 'The request names this resource more than once');
@@ -83,13 +87,13 @@ export function alterConfigs(
       if (changed.type === 'topic' || changed.type === 'broker') {
         policies?.alterConfig({ resource: changed, configs: changesOf(records) });
       }
-      planConfigChange(plan, changed, records, defaults);
+      isUnfinished = !planConfigChange(plan, changed, records, defaults, request.validateOnly ? Infinity : sliceSize);
       return { resource, error: undefined };
     } catch (error) {
       return { resource, error: rejection(error) };
     }
   });
-  return request.validateOnly ? reply(results) : plan.decide(results);
+  return request.validateOnly ? reply(results) : plan.decideSlice(results, isUnfinished);
 }
 
 function changesOf(records: readonly internal.MetadataRecord[]): Record<string, string | undefined> {

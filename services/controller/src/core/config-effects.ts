@@ -14,41 +14,51 @@ import { Plan } from './decision.js';
 import type { Unit } from './decision.js';
 import { PartitionElections } from './leader-election.js';
 
+/** Returns false if it has planned only a slice of the effects, and not yet the change. */
 export function planConfigChange(
   plan: Plan,
   resource: ConfigResource,
   records: readonly internal.MetadataRecord[],
   defaults: ConfiguredBroker,
-): void {
+  sliceSize = Infinity,
+): boolean {
   const keys = new Set(records.map(({ record }) => (record?.$case === 'config' ? record.config.key : '')));
-  if (keys.has('min.insync.replicas')) plan.addAll(lostEligibility(plan.image, resource, records, defaults));
+  const effects = keys.has('min.insync.replicas')
+    ? lostEligibility(plan.image, resource, records, defaults, sliceSize)
+    : [];
+  plan.addAll(effects);
+  if (effects.length >= sliceSize) return false;
   plan.add(records);
+  return true;
 }
 
-/** Returns records that clear the ELR of each partition whose ISR meets the new min.insync.replicas. */
+/** Returns at most `limit` records that clear the ELR of each partition whose ISR meets the new min.insync.replicas. */
 function lostEligibility(
   image: MetadataImage,
   resource: ConfigResource,
   records: readonly internal.MetadataRecord[],
   defaults: ConfiguredBroker,
+  limit: number,
 ): Unit[] {
   const changed = new Plan(image);
   changed.add(records);
   const elections = new PartitionElections(changed.image, defaults);
   const units: Unit[] = [];
   for (const topic of topicsOf(image, resource)) {
-    for (const [partition, state] of topic.partitions.entries()) {
+    topic.partitions.forEach((state, partition) => {
       const { isr, eligibleLeaderReplicas } = state;
-      if (eligibleLeaderReplicas.length === 0 || isr.length < elections.rulesOf(topic).minIsr(state)) continue;
+      if (eligibleLeaderReplicas.length === 0 || isr.length < elections.rulesOf(topic).minIsr(state)) return;
+      if (units.length >= limit) return;
       const none = { topicId: topic.id, partition, eligibleLeaderReplicas: { ids: [] } };
       units.push([{ record: { $case: 'partitionChange', partitionChange: none } }]);
-    }
+    });
+    if (units.length >= limit) break;
   }
   return units;
 }
 
 function topicsOf(image: MetadataImage, { type, name }: ConfigResource): Iterable<TopicImage> {
-  if (type === 'broker') return name === '' ? image.topics.values() : [];
+  if (type === 'broker') return name === '' ? image.topics.index.topicsWith('underReplicated') : [];
   const topic = image.topics.named(name);
   return topic === undefined ? [] : [topic];
 }

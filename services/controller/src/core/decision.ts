@@ -16,6 +16,11 @@ export interface Decision<R> {
   /** The image after applying the units. Absent if there are no units. */
   readonly image?: MetadataImage;
   readonly response: R;
+  /**
+   * The units are one slice of the work. Once they are committed, the request is decided again, and only the response of
+   * its last slice is sent. Other requests are decided in between.
+   */
+  readonly isUnfinished?: boolean;
 }
 
 /** Returns a decision that has a response and no records. */
@@ -69,6 +74,11 @@ export class Plan {
   decide<R>(response: R): Decision<R> {
     return { units: this.#units, image: this.#image, response };
   }
+
+  /** Like `decide`, for a plan that may be only a slice. An unfinished plan must have made progress. */
+  decideSlice<R>(response: R, isUnfinished: boolean): Decision<R> {
+    return { ...this.decide(response), ...(isUnfinished && { isUnfinished }) };
+  }
 }
 
 /** Appends records, each as its own unit, to a decision that was made on `image`. */
@@ -77,5 +87,26 @@ export function withRecords<R>(image: MetadataImage, decision: Decision<R>, reco
   const plan = new Plan(decision.image ?? image);
   const units = records.map((record) => [record]);
   plan.addAll(units);
-  return { units: [...decision.units, ...units], image: plan.image, response: decision.response };
+  return { ...decision, units: [...decision.units, ...units], image: plan.image };
+}
+
+/**
+ * Decides the independent items of a request in slices of at most `size`, and concatenates their results. The returned
+ * function remembers its progress, so it serves one submission.
+ */
+export function inSlices<Item, Result>(
+  itemsOf: (image: MetadataImage) => readonly Item[],
+  size: number,
+  decide: (image: MetadataImage, slice: Item[]) => Decision<readonly Result[]>,
+): (image: MetadataImage) => Decision<Result[]> {
+  const results: Result[] = [];
+  let items: readonly Item[] | undefined;
+  let done = 0;
+  return (image) => {
+    items ??= itemsOf(image);
+    const decision = decide(image, items.slice(done, done + size));
+    done += size;
+    for (const result of decision.response) results.push(result);
+    return { ...decision, response: results, isUnfinished: done < items.length };
+  };
 }

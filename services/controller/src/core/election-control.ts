@@ -10,9 +10,10 @@
  *   ELIGIBLE_LEADERS_NOT_AVAILABLE   UNCLEAN: no usable replica is on a serving broker, or the logs are still being read
  */
 import { NO_LEADER } from '@barnabas/metadata';
-import type { ConfiguredBroker, MetadataImage, PartitionImage } from '@barnabas/metadata';
+import type { ConfiguredBroker, MetadataImage, PartitionCondition, PartitionImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
+import { serves } from './broker-states.js';
 import { Plan, rejection, reply } from './decision.js';
 import type { Decision, Unit } from './decision.js';
 import type { FullReplicas } from './full-disk-replicas.js';
@@ -20,6 +21,7 @@ import { PartitionElections } from './leader-election.js';
 import type { PartitionAt } from './leader-election.js';
 import { isReassigning } from './partition-change.js';
 import { namedPartitions, partitionNamed } from './partition-names.js';
+import type { PartitionName } from './partition-names.js';
 import type { ControllerSettings } from './settings.js';
 import { chooseUncleanLeader } from './unclean-choice.js';
 import type { InspectedLogs } from './unclean-choice.js';
@@ -37,32 +39,53 @@ export function hasUsableLeader({ leader, offlineReplicas }: PartitionImage): bo
   return leader !== NO_LEADER && !offlineReplicas.includes(leader);
 }
 
-/** The partitions that unclean.leader.election.enable may give a leader now. */
-export function dueForUncleanElection(image: MetadataImage, defaults: ConfiguredBroker): v1.TopicPartitions[] {
+/** The conditions of the partitions for which `hasUsableLeader` may be false. */
+const WITHOUT_USABLE_LEADER: readonly PartitionCondition[] = ['leaderless', 'withOfflineReplicas'];
+
+/** The partitions that unclean.leader.election.enable may give a leader now. It stops after `limit` of them. */
+export function dueForUncleanElection(
+  image: MetadataImage,
+  defaults: ConfiguredBroker,
+  limit = Infinity,
+): v1.TopicPartitions[] {
   const elections = new PartitionElections(image, defaults);
   const isDue = (partition: PartitionImage): boolean =>
     !hasUsableLeader(partition) &&
     partition.replicas.some((id) => id !== partition.leader && elections.brokerStates.serves(id));
-  return [...image.topics.values()]
-    .filter((topic) => topic.partitions.some(isDue) && elections.rulesOf(topic).isUncleanAllowed())
-    .map(({ name, partitions }) => ({
-      topic: name,
-      partitions: partitions.flatMap((one, number) => (isDue(one) ? [number] : [])),
-    }));
+  const due: v1.TopicPartitions[] = [];
+  let remaining = limit;
+  for (const topic of image.topics.index.topicsWith(...WITHOUT_USABLE_LEADER)) {
+    if (remaining <= 0) break;
+    if (!elections.rulesOf(topic).isUncleanAllowed() || !topic.partitions.some(isDue)) continue;
+    const partitions = topic.partitions.flatMap((one, number) => (isDue(one) ? [number] : [])).slice(0, remaining);
+    remaining -= partitions.length;
+    due.push({ topic: topic.name, partitions });
+  }
+  return due;
 }
 
+type Request = Pick<v1.ElectLeadersRequest, 'type' | 'topics'>;
+
+/** The partitions that the request names, or else those that may need its election. */
+export function electionCandidates(image: MetadataImage, { type, topics }: Request): readonly PartitionName[] {
+  const isUnclean = type === v1.ElectionType.UNCLEAN || type === v1.ElectionType.UNCLEAN_DRY_RUN;
+  return namedPartitions(image, topics, isUnclean ? WITHOUT_USABLE_LEADER : ['notPreferred']);
+}
+
+/** `slice` is the part of `electionCandidates` to decide. The default is all of them. */
 export function electLeaders(
   image: MetadataImage,
-  request: Pick<v1.ElectLeadersRequest, 'type' | 'topics'>,
+  request: Request,
   defaults: ConfiguredBroker,
   full?: FullReplicas,
   unclean: UncleanOptions = NO_RESPONSES,
+  slice?: readonly PartitionName[],
 ): Decision<v1.ElectLeadersResult[]> {
   const elect = electionOf(request.type, unclean);
   const plan = new Plan(image);
   const elections = new PartitionElections(image, defaults, full);
   const units: Unit[] = [];
-  const outcomes = namedPartitions(image, request.topics).map(({ topic, partition }) => {
+  const outcomes = (slice ?? electionCandidates(image, request)).map(({ topic, partition }) => {
     try {
       const { record, loss } = elect(elections, partitionNamed(image, topic, partition));
       units.push([record]);
@@ -124,6 +147,11 @@ function electUnclean(
   const { replicas, leader } = partition;
   if (hasUsableLeader(partition)) throw notNeeded(`broker ${leader} is the leader`);
   if (isAutomatic && !elections.rulesOf(topic).isUncleanAllowed()) throw notNeeded('unclean elections were disabled');
+  // A complete replica has returned, and the slice that elects it is still pending.
+  const canLead = (id: number): boolean => elections.brokerStates.serves(id) && !partition.offlineReplicas.includes(id);
+  const isClean = [...partition.isr, ...partition.eligibleLeaderReplicas].some(canLead);
+  const cleanRecord = isClean ? elections.change(partitionRef, {}) : undefined;
+  if (cleanRecord !== undefined) return { record: cleanRecord };
   const logs = logsOf(partitionRef);
   if (logs === undefined) {
     throw new BarnabasError(
@@ -171,10 +199,11 @@ export function rebalanceLeaders(
   const imbalanced = imbalancedBrokers(image, settings.leaderImbalancePercentage);
   const units: Unit[] = [];
   let hasMore = false;
-  for (const topic of image.topics.values()) {
-    for (const [number, partition] of topic.partitions.entries()) {
-      const [preferred] = partition.replicas;
-      if (preferred === undefined || !imbalanced.has(preferred) || isReassigning(partition)) continue;
+  for (const topic of imbalanced.size === 0 ? [] : image.topics.index.topicsWith('notPreferred')) {
+    for (let number = 0; number < topic.partitions.length; number++) {
+      const partition = topic.partitions[number];
+      if (partition === undefined || !imbalanced.has(partition.replicas[0] ?? NO_LEADER) || isReassigning(partition))
+        continue;
       if (!elections.canTakeOver({ topic, number, partition })) continue;
       hasMore = units.length >= MAX_REBALANCED_LEADERS;
       if (hasMore) break;
@@ -187,25 +216,10 @@ export function rebalanceLeaders(
   return plan.decide({ moved: units.length, hasMore });
 }
 
-function imbalancedBrokers(image: MetadataImage, percentage: number): ReadonlySet<number> {
-  const owned = new Map<number, { preferred: number; elsewhere: number }>();
-  const behind = new Set<number>();
-  for (const topic of image.topics.values()) {
-    for (const partition of topic.partitions) {
-      const { replicas, leader, isr, offlineReplicas } = partition;
-      if (!isReassigning(partition)) {
-        for (const id of replicas) if (!isr.includes(id) && !offlineReplicas.includes(id)) behind.add(id);
-      }
-      const [preferred = NO_LEADER] = replicas;
-      const counts = owned.get(preferred) ?? { preferred: 0, elsewhere: 0 };
-      counts.preferred++;
-      if (leader !== preferred) counts.elsewhere++;
-      owned.set(preferred, counts);
-    }
-  }
-  return new Set(
-    [...owned]
-      .filter(([broker, { preferred, elsewhere }]) => !behind.has(broker) && elsewhere * 100 > preferred * percentage)
-      .map(([broker]) => broker),
-  );
+function imbalancedBrokers({ brokers, topics }: MetadataImage, percentage: number): ReadonlySet<number> {
+  const imbalanced = [...brokers.values()].filter((broker) => {
+    const { preferred, displaced, catchingUp } = topics.index.ofBroker(broker.id);
+    return serves(broker) && catchingUp === 0 && displaced * 100 > preferred * percentage;
+  });
+  return new Set(imbalanced.map(({ id }) => id));
 }

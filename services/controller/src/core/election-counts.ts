@@ -37,13 +37,17 @@ export function leaderlessIn({ batch, changes, image }: CommittedBatch): readonl
     ({ record }) =>
       record?.$case === 'brokerRegistrationChange' && record.brokerRegistrationChange.inControlledShutdown,
   );
-  if (isShutdown && [...image.brokers.values()].every(({ fenced }) => fenced)) return [];
+  const isStopped = [...image.brokers.values()].every(({ fenced }) => fenced);
+  if (isShutdown && isStopped) return [];
   const names: string[] = [];
   for (const { record } of batch.records) {
     if (record?.$case !== 'partitionChange' || record.partitionChange.leader !== NO_LEADER) continue;
     const { topicId, partition } = record.partitionChange;
     const topic = changes.base.topics.withId(topicId);
     const before = topic?.partitions[partition]?.leader ?? NO_LEADER;
+    const leader = changes.base.brokers.get(before);
+    // A later slice of that shutdown.
+    if (isStopped && leader?.fenced === true && leader.inControlledShutdown) continue;
     if (topic !== undefined && before !== NO_LEADER) names.push(`${topic.name}-${partition}`);
   }
   return names;

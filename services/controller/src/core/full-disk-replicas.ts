@@ -33,6 +33,11 @@ export class FullReplicas {
     return this.#byBroker.has(brokerId);
   }
 
+  /** The broker's full replicas. */
+  of(brokerId: number): readonly { readonly topicId: string; readonly partitions: ReadonlySet<number> }[] {
+    return Array.from(this.#byBroker.get(brokerId) ?? [], ([topicId, partitions]) => ({ topicId, partitions }));
+  }
+
   has(brokerId: number, topicId: string, partition: number): boolean {
     return this.#byBroker.get(brokerId)?.get(topicId)?.has(partition) === true;
   }

@@ -33,7 +33,6 @@ export * from './topic-control.js';
 export * from './topic-rules.js';
 export { withActivation, withFirstHistory } from './history-control.js';
 export { serves } from './broker-states.js';
-export { namedPartitions } from './partition-names.js';
 export type { PartitionAt } from './leader-election.js';
 export type { InspectedLogs } from './unclean-choice.js';
 export { checkOneCluster, recoverMetadata } from './quorum-recovery.js';

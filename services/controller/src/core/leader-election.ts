@@ -3,11 +3,11 @@
  * partition-change.ts.
  */
 import { supports } from '@barnabas/metadata';
-import type { ConfiguredBroker, MetadataImage, PartitionAt, PartitionImage, TopicImage } from '@barnabas/metadata';
+import type { ConfiguredBroker, MetadataImage, PartitionAt, TopicImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import { brokerStatesOf } from './broker-states.js';
 import type { BrokerStates } from './broker-states.js';
-import type { Plan, Unit } from './decision.js';
+import type { Unit } from './decision.js';
 import type { FullReplicas } from './full-disk-replicas.js';
 import { changePartition, changeRecord } from './partition-change.js';
 import type { PartitionEvent } from './partition-change.js';
@@ -22,7 +22,7 @@ export class PartitionElections {
   readonly #tracksLastLeader: boolean;
 
   constructor(
-    private readonly image: MetadataImage,
+    readonly image: MetadataImage,
     private readonly defaults: ConfiguredBroker,
     private readonly full?: FullReplicas,
   ) {
@@ -53,48 +53,44 @@ export class PartitionElections {
       brokerStates,
       rules: this.rulesOf(topic),
       tracksLastLeader: this.#tracksLastLeader,
-      ...(full && { isFull: (id: number) => full.has(id, topic.id, number) }),
+      isFull: full && ((id: number) => full.has(id, topic.id, number)),
     };
     const change = changePartition(partition, event, context);
     return changeRecord({ topicId: topic.id, partition: number }, partition, change);
   }
-}
 
-/**
- * Plans a change for each partition of `plan.image` for which `eventOf` returns an event.
- * This scans all partitions. Brokers rarely join or leave and 100,000 partitions take milliseconds, whereas an index by
- * broker would need updating on every change.
- */
-export function changePartitions(
-  plan: Plan,
-  defaults: ConfiguredBroker,
-  eventOf: (partitionRef: PartitionAt, elections: PartitionElections) => PartitionEvent | undefined,
-  full?: FullReplicas,
-): void {
-  const elections = new PartitionElections(plan.image, defaults, full);
-  const units: Unit[] = [];
-  for (const topic of plan.image.topics.values()) {
-    for (const [number, partition] of topic.partitions.entries()) {
-      const partitionRef = { topic, number, partition };
-      const event = eventOf(partitionRef, elections);
-      const record = event === undefined ? undefined : elections.change(partitionRef, event);
+  /** Returns the changes of the partitions for which `eventOf` has an event. It stops after `limit` changes. */
+  changeAll(
+    partitions: Iterable<PartitionAt>,
+    eventOf: (partitionRef: PartitionAt) => PartitionEvent | undefined,
+    limit = Infinity,
+  ): Unit[] {
+    const units: Unit[] = [];
+    for (const partitionRef of partitions) {
+      if (units.length >= limit) break;
+      const event = eventOf(partitionRef);
+      const record = event === undefined ? undefined : this.change(partitionRef, event);
       if (record !== undefined) units.push([record]);
     }
+    return units;
   }
-  plan.addAll(units);
 }
 
-/** Re-evaluates the partitions selected by `affects` after brokers have joined or left. */
-export function reelect(
-  plan: Plan,
-  defaults: ConfiguredBroker,
-  affects: (partition: PartitionImage, partitionRef: PartitionAt) => boolean,
-  full?: FullReplicas,
-): void {
-  changePartitions(
-    plan,
-    defaults,
-    (partitionRef) => (affects(partitionRef.partition, partitionRef) ? {} : undefined),
-    full,
-  );
+/** The partitions that a broker's report lists, each once, as far as they exist. */
+export function* reportedPartitions(
+  { topics }: MetadataImage,
+  report: Iterable<{ readonly topicId: string; readonly partitions: Iterable<number> }>,
+): Generator<PartitionAt, void, undefined> {
+  const seen = new Map<string, Set<number>>();
+  for (const { topicId, partitions } of report) {
+    const topic = topics.withId(topicId);
+    const numbers = seen.get(topicId) ?? new Set();
+    seen.set(topicId, numbers);
+    for (const number of partitions) {
+      const partition = topic?.partitions[number];
+      if (topic === undefined || partition === undefined || numbers.has(number)) continue;
+      numbers.add(number);
+      yield { topic, number, partition };
+    }
+  }
 }

@@ -16,5 +16,7 @@ export const MAX_FEATURES = 100;
 export const MAX_NAME_LENGTH = 255;
 /** Node ids are 32-bit. */
 export const MAX_BROKER_ID = 2 ** 31 - 1;
+/** The partitions that one slice of a long decision changes. A slice takes some tens of milliseconds. */
+export const SLICE_PARTITIONS = 2_000;
 /** Number of producer ids allocated per block (KIP-730). */
 export const PRODUCER_ID_BLOCK_SIZE = 1_000;

@@ -8,7 +8,7 @@
 import { ACTIVATIONS_KEY, historyOf, lacksPosition } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
-import type { Plan, Unit } from './decision.js';
+import type { Unit } from './decision.js';
 import { PRODUCER_ID_BLOCK_SIZE } from './limits.js';
 
 /** Brokers persist the values that they have seen every few seconds. The margin covers values assigned since. */
@@ -32,21 +32,27 @@ export function isFirstActivationAfter(image: MetadataImage, activationId: strin
   return index >= 0 && activations.slice(index + 1, -1).every(({ id }) => recoveries.has(id));
 }
 
-export function skipAhead(
-  plan: Plan,
+/** The record that skips the producer ids which the forgotten changes may have allocated. */
+export function skippedProducerIds(
+  image: MetadataImage,
   broker: { readonly brokerId: number; readonly brokerEpoch: number },
   seen: internal.MetadataSeen,
-): void {
-  const { image } = plan;
+): internal.MetadataRecord {
   const nextProducerId = Math.max(seen.nextProducerId, image.nextProducerId) + MARGIN * PRODUCER_ID_BLOCK_SIZE;
+  return { record: { $case: 'producerIds', producerIds: { ...broker, nextProducerId } } };
+}
+
+/** At most `limit` changes that skip the leader epochs which the forgotten changes may have used. */
+export function skippedLeaderEpochs(image: MetadataImage, seen: internal.MetadataSeen, limit: number): Unit[] {
   const leaderEpoch = Math.min(seen.highestLeaderEpoch + MARGIN, MAX_LEADER_EPOCH);
-  const units: Unit[] = [[{ record: { $case: 'producerIds', producerIds: { ...broker, nextProducerId } } }]];
+  const units: Unit[] = [];
   for (const { id: topicId, partitions } of image.topics.values()) {
-    for (const [partition, state] of partitions.entries()) {
-      if (state.leaderEpoch >= leaderEpoch) continue;
+    partitions.forEach((state, partition) => {
+      if (state.leaderEpoch >= leaderEpoch || units.length >= limit) return;
       const partitionChange = { topicId, partition, leader: state.leader, leaderEpoch };
       units.push([{ record: { $case: 'partitionChange', partitionChange } }]);
-    }
+    });
+    if (units.length >= limit) break;
   }
-  plan.addAll(units);
+  return units;
 }

@@ -34,7 +34,7 @@
  *   PC5  if the last replica known to hold some records loses them, it stays offline until an unclean election accepts
  *        the loss. Meanwhile it is the nominal leader, so that clients learn what was lost
  */
-import { assert, isSameList } from '@barnabas/common';
+import { InvariantError, isSameList } from '@barnabas/common';
 import { NO_LEADER, isDamagedReplica, lostReplicaMessages } from '@barnabas/metadata';
 import type { LostReplicaImage, PartitionImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
@@ -75,7 +75,7 @@ export interface PartitionContext {
   /** Whether metadata.version supports recording the last known leader. */
   readonly tracksLastLeader: boolean;
   /** Whether the broker's disk is too full for this partition's records. If absent, no disk is full. */
-  readonly isFull?: (brokerId: number) => boolean;
+  readonly isFull?: ((brokerId: number) => boolean) | undefined;
 }
 
 export interface PartitionChange {
@@ -100,7 +100,8 @@ export function changePartition(
 ): PartitionChange {
   const transition = new Transition(partition, event, context);
   const next = transition.next();
-  assert(next.isr.length > 0, 'an ISR is never empty', { isr: partition.isr.join(), event: JSON.stringify(event) });
+  if (next.isr.length === 0)
+    throw new InvariantError('an ISR is never empty', { isr: partition.isr.join(), event: JSON.stringify(event) });
   const newLeaderEpoch =
     next.leader !== partition.leader ||
     // An unclean election has accepted the leader's data loss.
@@ -129,15 +130,14 @@ const isDamagedOn =
 
 class Transition {
   /** Replicas whose logs can no longer be trusted for a clean election. */
-  readonly #suspect: ReadonlySet<number>;
+  readonly #suspect: readonly (number | undefined)[];
 
   constructor(
     private readonly partition: PartitionState,
     private readonly event: PartitionEvent,
     private readonly context: PartitionContext,
   ) {
-    const ids = [event.mayMissRecords, event.offline, event.lost?.brokerId];
-    this.#suspect = new Set(ids.filter((id) => id !== undefined));
+    this.#suspect = [event.mayMissRecords, event.offline, event.lost?.brokerId];
   }
 
   next(): PartitionState {
@@ -228,7 +228,7 @@ class Transition {
   #lastKnownIsr(assignment: Assignment, running: readonly number[], eligible: readonly number[]): readonly number[] {
     if (running.length > 0) return running;
     const requested = this.#requestedIsr(assignment);
-    const trusted = requested.filter((id) => !this.#suspect.has(id) && !this.#isOffline(id));
+    const trusted = requested.filter((id) => !this.#suspect.includes(id) && !this.#isOffline(id));
     if (trusted.length > 0) return trusted;
     if (eligible.length === 0) return requested;
     const liveBrokers = eligible.filter((id) => this.context.brokerStates.isUp(id));
@@ -239,7 +239,7 @@ class Transition {
   #inSync(assignment: Assignment): readonly number[] {
     const { brokerStates } = this.context;
     return this.#requestedIsr(assignment).filter(
-      (id) => brokerStates.isUp(id) && id !== this.event.hung && !this.#suspect.has(id) && !this.#isOffline(id),
+      (id) => brokerStates.isUp(id) && id !== this.event.hung && !this.#suspect.includes(id) && !this.#isOffline(id),
     );
   }
 
@@ -256,7 +256,7 @@ class Transition {
     const wasBelow = before.length < this.context.rules.minIsr(this.partition);
     const known = wasBelow ? [...eligibleLeaderReplicas, ...before] : before;
     return known.filter(
-      (id) => replicas.includes(id) && !isr.includes(id) && !this.#suspect.has(id) && !this.#isOffline(id),
+      (id) => replicas.includes(id) && !isr.includes(id) && !this.#suspect.includes(id) && !this.#isOffline(id),
     );
   }
 
@@ -272,6 +272,7 @@ class Transition {
 
   /** Orders the replicas so that those already offline come first, in their existing order. */
   #inOrder(replicas: readonly number[]): readonly number[] {
+    if (this.partition.offlineReplicas.length === 0) return replicas;
     const known = this.partition.offlineReplicas.filter((id) => replicas.includes(id));
     return [...known, ...replicas.filter((id) => !known.includes(id))];
   }
@@ -292,6 +293,7 @@ class Transition {
   #lostReplicas(): readonly LostReplicaImage[] {
     const { lost, isr } = this.event;
     const { lostReplicas = [] } = this.partition;
+    if (lost === undefined && lostReplicas.length === 0) return lostReplicas;
     const known = lostReplicas.filter(({ brokerId }) => brokerId !== lost?.brokerId);
     // The broker's own report cannot include this.
     const isOutdated = lostReplicas.some((one) => one.brokerId === lost?.brokerId && one.isOutdated === true);
@@ -306,13 +308,23 @@ export function changeRecord(
   before: PartitionState,
   { next, newLeaderEpoch }: PartitionChange,
 ): internal.MetadataRecord | undefined {
-  const change: Partial<internal.PartitionChangeRecord> = {
-    ...(newLeaderEpoch ? { leader: next.leader } : {}),
-    ...difference(before, next),
-    ...lostDifference(before, next),
-  };
-  if (Object.keys(change).length === 0) return undefined;
-  return { record: { $case: 'partitionChange', partitionChange: { ...partitionRef, ...change } } };
+  const change: internal.PartitionChangeRecord = { topicId: partitionRef.topicId, partition: partitionRef.partition };
+  let hasChanged = newLeaderEpoch;
+  if (newLeaderEpoch) change.leader = next.leader;
+  for (const list of LISTS) {
+    // Order is significant only for `replicas`.
+    if ((list === 'replicas' ? isSameList : sameMembers)(before[list], next[list])) continue;
+    change[list] = { ids: next[list].slice() };
+    hasChanged = true;
+  }
+  if (before.lostReplicas !== next.lostReplicas) {
+    const replicas = lostReplicaMessages(next.lostReplicas);
+    if (JSON.stringify(replicas) !== JSON.stringify(lostReplicaMessages(before.lostReplicas))) {
+      change.lostReplicas = { replicas };
+      hasChanged = true;
+    }
+  }
+  return hasChanged ? { record: { $case: 'partitionChange', partitionChange: change } } : undefined;
 }
 
 const LISTS = [
@@ -325,20 +337,6 @@ const LISTS = [
   'offlineReplicas',
 ] as const;
 
-/** Returns the lists that differ. Order is significant only for `replicas`. */
-function difference(before: PartitionState, next: PartitionState): Partial<internal.PartitionChangeRecord> {
-  const changed = LISTS.filter((list) =>
-    list === 'replicas' ? !isSameList(before[list], next[list]) : !sameMembers(before[list], next[list]),
-  );
-  return Object.fromEntries(changed.map((list) => [list, { ids: [...next[list]] }]));
-}
-
-function lostDifference(before: PartitionState, next: PartitionState): Partial<internal.PartitionChangeRecord> {
-  const replicas = lostReplicaMessages(next.lostReplicas);
-  const isSame = JSON.stringify(replicas) === JSON.stringify(lostReplicaMessages(before.lostReplicas));
-  return isSame ? {} : { lostReplicas: { replicas } };
-}
-
 export function sameMembers(one: readonly number[], other: readonly number[]): boolean {
-  return one.length === other.length && one.every((id) => other.includes(id));
+  return one === other || (one.length === other.length && one.every((id) => other.includes(id)));
 }

@@ -1,8 +1,13 @@
 /** Resolves the partitions listed in admin requests. */
-import type { MetadataImage, TopicImage } from '@barnabas/metadata';
+import type { MetadataImage, PartitionCondition, TopicImage } from '@barnabas/metadata';
 import { BarnabasError, checkPartitionCount } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { PartitionAt } from './leader-election.js';
+
+export interface PartitionName {
+  readonly topic: string;
+  readonly partition: number;
+}
 
 /** Throws UNKNOWN_TOPIC_OR_PARTITION. */
 export function partitionNamed(image: MetadataImage, name: string, number: number): PartitionAt {
@@ -15,18 +20,26 @@ export function partitionNamed(image: MetadataImage, name: string, number: numbe
 }
 
 /**
- * Returns the requested partitions in order and without duplicates, or all partitions if none is listed. Unknown topics
- * keep their position.
+ * Returns the requested partitions in order and without duplicates. Unknown topics keep their position. If none is
+ * listed, returns all partitions that are in any of the conditions, sorted by topic name.
  */
 export function namedPartitions(
   image: MetadataImage,
   topics: readonly v1.TopicPartitions[],
-): readonly { readonly topic: string; readonly partition: number }[] {
-  const names = topics.length === 0 ? allPartitions(image) : topics.flatMap((entry) => expand(image, entry));
-  const once = new Map(names.map((name) => [`${name.partition}/${name.topic}`, name]));
-  if (topics.length > 0) checkPartitionCount(once.size);
+  conditions: readonly PartitionCondition[],
+): readonly PartitionName[] {
+  if (topics.length === 0) {
+    const { index } = image.topics;
+    return sortedByName(index.topicsWith(...conditions)).flatMap((topic) =>
+      index.numbersWith(topic, ...conditions).map((partition) => ({ topic: topic.name, partition })),
+    );
+  }
+  const once = new Map(topics.flatMap((entry) => expand(image, entry)).map((name) => [keyOf(name), name]));
+  checkPartitionCount(once.size);
   return [...once.values()];
 }
+
+const keyOf = ({ topic, partition }: PartitionName): string => `${partition}/${topic}`;
 
 function expand(image: MetadataImage, { topic, partitions }: v1.TopicPartitions) {
   const topicImage = image.topics.named(topic);
@@ -36,12 +49,10 @@ function expand(image: MetadataImage, { topic, partitions }: v1.TopicPartitions)
   return numbers.map((partition) => ({ topic, partition }));
 }
 
-function allPartitions(image: MetadataImage) {
-  return sortedTopics(image).flatMap(({ name, partitions }) =>
-    [...partitions.keys()].map((partition) => ({ topic: name, partition })),
-  );
+function sortedByName(topics: Iterable<TopicImage>): readonly TopicImage[] {
+  return [...topics].sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
 export function sortedTopics(image: MetadataImage): readonly TopicImage[] {
-  return [...image.topics.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
+  return sortedByName(image.topics.values());
 }

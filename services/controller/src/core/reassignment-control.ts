@@ -66,7 +66,7 @@ export function listReassignments(
   image: MetadataImage,
   topics: readonly v1.TopicPartitions[],
 ): v1.OngoingReassignment[] {
-  return namedPartitions(image, topics).flatMap(({ topic, partition: number }) => {
+  return namedPartitions(image, topics, ['reassigning']).flatMap(({ topic, partition: number }) => {
     const partition = image.topics.named(topic)?.partitions[number];
     if (partition === undefined || !isReassigning(partition)) return [];
     const { replicas, addingReplicas, removingReplicas } = partition;

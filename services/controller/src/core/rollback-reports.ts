@@ -21,6 +21,12 @@ export interface RollbackHold {
   readonly maxWaitMs: number;
 }
 
+function isElectable({ index }: MetadataImage['topics'], brokerId: number): boolean {
+  for (const { partition } of index.partitionsOn(brokerId))
+    if (completeReplicasOf(partition).includes(brokerId)) return true;
+  return false;
+}
+
 export class RollbackReports {
   /** By broker id: the end of the forgotten changes that it has seen, or 0 if it registered without any. */
   readonly #seenOffsets = new Map<number, number>();
@@ -52,10 +58,7 @@ export class RollbackReports {
   /** Whether the broker must stay fenced, because it could be elected while a report is outstanding. */
   mustWait({ brokers, topics }: MetadataImage, brokerId: number, nowMs: number): boolean {
     if (!this.#isRolledBack || [...brokers.keys()].every((id) => this.#seenOffsets.has(id))) return false;
-    const isElectable = [...topics.values()].some(({ partitions }) =>
-      partitions.some((partition) => completeReplicasOf(partition).includes(brokerId)),
-    );
-    if (!isElectable) return false;
+    if (!isElectable(topics, brokerId)) return false;
     // Counted from the first broker that waits, because the brokers may be restarted long after the rollback.
     this.#deadlineMs ??= nowMs + Math.min(WAIT_SESSIONS * this.sessionTimeoutMs, MAX_WAIT_MS);
     if (nowMs >= this.#deadlineMs) return false;

@@ -1,6 +1,7 @@
+import { TimeSlicer } from '@barnabas/common';
 import { MetadataDelta, SnapshotLoader, emptyImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
-import type { internal } from '@barnabas/protocol';
+import { internal } from '@barnabas/protocol';
 import { Timeline } from '../core/index.js';
 import { FakeStream } from '../test-kit/fake-stream.js';
 import { plainImage } from '../test-kit/plain-image.js';
@@ -178,4 +179,37 @@ test('the metadata feed rejects another cluster’s id or a negative offset, and
   expect(stream.ended).toEqual({ error: undefined });
   // A follower that reconnected to a stopping controller would delay its shutdown.
   expect(() => follow(1, 1, 'cluster')).toThrow(expect.objectContaining({ errorName: 'NOT_CONTROLLER' }));
+});
+
+test('all followers get one encoding of a batch, and of the topics of a snapshot', () => {
+  commitTopics(0, 3);
+  const streams = [follow(0, 2), follow(0, 2)];
+  const encode = jest.spyOn(internal.TopicRecord, 'encode');
+  for (const stream of streams) stream.drain(1000);
+  expect(encode.mock.calls.length).toBeLessThanOrEqual(3);
+  encode.mockRestore();
+  for (const stream of streams)
+    expect(plainImage(applyMessages(stream.take()))).toEqual(plainImage(timeline.committed));
+  commitTopics(3, 4);
+  const [[one], [other]] = streams.map((stream) => stream.take()) as [Response[], Response[]];
+  expect(one).toBe(other);
+});
+
+test('many followers are served over several turns, each in order', async () => {
+  const turns: (() => void)[] = [];
+  let nowMs = 0;
+  const slicer = new TimeSlicer(
+    () => (nowMs += 1_000),
+    (callback) => turns.push(callback),
+  );
+  timeline = new Timeline();
+  feeds = new MetadataFeeds({ image: () => timeline.committed, quorum: () => ({ leaderId, voters }), slicer });
+  const streams = Array.from({ length: 300 }, () => follow(0));
+  commitTopics(0, 2);
+  expect(kinds(streams.at(-1)?.written ?? [])).toEqual(['leader']);
+  while (turns.length > 0) {
+    turns.shift()?.();
+    await Promise.resolve();
+  }
+  for (const stream of streams) expect(applyMessages(stream.take()).offset).toBe(2);
 });

@@ -5,15 +5,18 @@
  *
  * A slow follower costs no memory beyond its position. Batches come from a shared tail and are sent only while the
  * follower's transport accepts more. A follower that falls behind the tail gets a snapshot of the newest image.
+ * Batches and topics are encoded once, however many followers get them. Followers take turns, one message each.
  *
  * Errors: INCONSISTENT_CLUSTER_ID, INVALID_REQUEST (negative offset).
  */
-import { lacksPosition, snapshotChunks } from '@barnabas/metadata';
-import type { MetadataImage } from '@barnabas/metadata';
-import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { internal } from '@barnabas/protocol';
+import { toError } from '@barnabas/common';
+import type { TimeSlicer } from '@barnabas/common';
+import { SnapshotEncoder, lacksPosition } from '@barnabas/metadata';
+import type { EncodedChunk, MetadataImage } from '@barnabas/metadata';
+import { BarnabasError, internal, v1 } from '@barnabas/protocol';
 import type { ResponseStream } from '@barnabas/rpc';
 import type { Batch } from '../core/index.js';
+import { feedMessage } from './feed-message.js';
 import { MetadataTail } from './metadata-tail.js';
 
 export interface MetadataFeedsOptions {
@@ -23,6 +26,10 @@ export interface MetadataFeedsOptions {
   /** Bytes of batches kept for followers. */
   readonly tailBytes?: number;
   readonly snapshotChunkBytes?: number;
+  /** Without it, all followers are served in one turn. */
+  readonly slicer?: TimeSlicer | undefined;
+  /** Receives an error that is thrown in a later turn. */
+  readonly onFault?: (fault: Error) => void;
 }
 
 /** The quorum as this controller knows it. */
@@ -33,8 +40,6 @@ export interface QuorumView {
   readonly voters: readonly internal.QuorumVoter[];
 }
 
-type Part = internal.FollowMetadataResponse['part'];
-
 interface Feed {
   readonly node: v1.NodeVersion;
   readonly stream: ResponseStream<internal.FollowMetadataResponse>;
@@ -43,7 +48,7 @@ interface Feed {
   /** The activation that wrote the follower's last record, until something has been sent to it. */
   activationId: string | undefined;
   /** The rest of the snapshot that is being sent, and the offset it ends at. */
-  snapshot: { readonly chunks: Iterator<internal.MetadataSnapshotChunk>; readonly endOffset: number } | undefined;
+  snapshot: { readonly chunks: Iterator<EncodedChunk, void>; readonly endOffset: number } | undefined;
   blocked: boolean;
   /** The leader and voters last sent to the follower. */
   sentLeader: number;
@@ -53,10 +58,23 @@ interface Feed {
 const TAIL_BYTES = 16 * 1024 * 1024;
 const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
 
+/** Less than this is always sent at once. A message counts as at least MESSAGE_BYTES, for the cost of its write. */
+const STEP_BYTES = 64 * 1024;
+const MESSAGE_BYTES = 1024;
+
 export class MetadataFeeds {
   readonly #feeds = new Set<Feed>();
   #isStopped = false;
   readonly #tail: MetadataTail;
+  /** The feeds that may have something to send, in the order of their turns. */
+  readonly #due = new Set<Feed>();
+  #isSending = false;
+  /** Since the last look at the slicer. */
+  #sentBytes = 0;
+  /** Exists only while snapshots are being sent, because it holds the encoded topics. */
+  #encoder: SnapshotEncoder | undefined;
+  /** The message of the batch that was sent last, which the next follower probably needs too. */
+  #shared: { readonly encoded: Uint8Array; readonly message: internal.FollowMetadataResponse } | undefined;
 
   constructor(private readonly options: MetadataFeedsOptions) {
     this.#tail = new MetadataTail(options.tailBytes ?? TAIL_BYTES);
@@ -87,27 +105,33 @@ export class MetadataFeeds {
       onMessage() {},
       onDrain: () => {
         feed.blocked = false;
-        this.#pump(feed);
+        this.#pump([feed]);
       },
-      onClose: () => this.#feeds.delete(feed),
+      onClose: () => {
+        this.#feeds.delete(feed);
+        this.#due.delete(feed);
+        this.#endSnapshot(feed);
+      },
     });
     this.#feeds.add(feed);
     // A new follower needs only the current state, not its history.
     if (feed.offset === 0 && this.options.image().offset > 0) this.#beginSnapshot(feed);
     this.#sendQuorum(feed);
-    this.#pump(feed);
+    this.#pump([feed]);
   }
 
   /** Publishes a committed batch. `bytes` is its size. */
-  append(batch: Batch, bytes: number): void {
-    this.#tail.append(batch, bytes);
-    for (const feed of this.#feeds) this.#pump(feed);
+  append(batch: Batch, bytes: number, encoded: Uint8Array = internal.MetadataRecordBatch.encode(batch).finish()): void {
+    const { baseOffset, endOffset } = batch;
+    // The argument may be a view that would keep a larger buffer alive.
+    this.#tail.append({ baseOffset, endOffset, bytes, encoded: Buffer.from(encoded) });
+    this.#pump(this.#feeds);
   }
 
   /** Called after a snapshot has replaced the image. */
   restart(): void {
     this.#tail.restart(this.options.image().offset);
-    for (const feed of this.#feeds) this.#pump(feed);
+    this.#pump(this.#feeds);
   }
 
   /** Sends the current leader and voters to each follower that has not seen them. */
@@ -131,6 +155,8 @@ export class MetadataFeeds {
   endAll(): void {
     for (const { stream } of this.#feeds) stream.end();
     this.#feeds.clear();
+    this.#due.clear();
+    this.#encoder = undefined;
   }
 
   #check({ clusterId, fromOffset }: internal.FollowMetadataRequest): void {
@@ -146,49 +172,91 @@ export class MetadataFeeds {
     }
   }
 
-  #pump(feed: Feed): void {
-    while (!feed.blocked) {
-      if (feed.snapshot !== undefined) this.#sendChunk(feed, feed.snapshot);
-      else if (feed.offset < this.#tail.startOffset) this.#beginSnapshot(feed);
-      // A follower may be ahead of a lagging controller. It waits for the controller to catch up.
-      else if (feed.offset >= this.#tail.endOffset) return;
-      // The records of this log do not continue an image from another branch.
-      else if (lacksPosition(this.options.image(), feed.activationId, feed.offset)) this.#beginSnapshot(feed);
-      else this.#sendBatch(feed, this.#tail.at(feed.offset));
+  #pump(feeds: Iterable<Feed>): void {
+    for (const feed of feeds) if (this.#feeds.has(feed)) this.#due.add(feed);
+    if (!this.#isSending) this.#sendDue();
+  }
+
+  #sendDue(): void {
+    let pause: Promise<void> | undefined;
+    this.#isSending = true;
+    this.#sentBytes = 0;
+    try {
+      for (const feed of this.#due) {
+        this.#due.delete(feed);
+        if (feed.blocked || !this.#advance(feed)) continue;
+        if (this.#feeds.has(feed)) this.#due.add(feed);
+        if (this.#sentBytes < STEP_BYTES) continue;
+        this.#sentBytes = 0;
+        pause = this.options.slicer?.pause();
+        if (pause !== undefined) break;
+      }
+    } finally {
+      this.#isSending = pause !== undefined;
     }
+    pause?.then(() => this.#sendDue()).catch((error: unknown) => this.options.onFault?.(toError(error)));
+  }
+
+  /** Takes the feed's next step. Returns false if it has none. */
+  #advance(feed: Feed): boolean {
+    if (feed.snapshot !== undefined) this.#sendChunk(feed, feed.snapshot);
+    else if (feed.offset < this.#tail.startOffset) this.#beginSnapshot(feed);
+    // A follower may be ahead of a lagging controller. It waits for the controller to catch up.
+    else if (feed.offset >= this.#tail.endOffset) return false;
+    // The records of this log do not continue an image from another branch.
+    else if (lacksPosition(this.options.image(), feed.activationId, feed.offset)) this.#beginSnapshot(feed);
+    else this.#sendBatch(feed);
+    return true;
   }
 
   #beginSnapshot(feed: Feed): void {
     const image = this.options.image();
-    const chunks = snapshotChunks(image, this.options.snapshotChunkBytes ?? SNAPSHOT_CHUNK_BYTES);
-    feed.snapshot = { chunks, endOffset: image.offset };
+    this.#encoder ??= new SnapshotEncoder(this.options.snapshotChunkBytes ?? SNAPSHOT_CHUNK_BYTES);
+    feed.snapshot = { chunks: this.#encoder.chunksOf(image), endOffset: image.offset };
+  }
+
+  #endSnapshot(feed: Feed): void {
+    if (feed.snapshot === undefined) return;
+    feed.snapshot = undefined;
+    if ([...this.#feeds].every(({ snapshot }) => snapshot === undefined)) this.#encoder = undefined;
   }
 
   #sendChunk(feed: Feed, { chunks, endOffset }: NonNullable<Feed['snapshot']>): void {
-    const { value: snapshot } = chunks.next();
-    if (snapshot?.last !== false) {
-      feed.snapshot = undefined;
+    const { value: chunk } = chunks.next();
+    if (chunk?.isLast !== false) {
+      this.#endSnapshot(feed);
       feed.offset = endOffset;
     }
-    if (snapshot !== undefined) this.#send(feed, { $case: 'snapshot', snapshot });
+    if (chunk === undefined) return;
+    feed.activationId = undefined;
+    for (const { length } of chunk.pieces) this.#sentBytes += length;
+    this.#send(feed, feedMessage(this.#header(), 'snapshot', chunk.pieces));
   }
 
-  #sendBatch(feed: Feed, batch: Batch): void {
-    feed.offset = batch.endOffset;
-    this.#send(feed, { $case: 'records', records: batch });
+  #sendBatch(feed: Feed): void {
+    const { encoded, endOffset } = this.#tail.at(feed.offset);
+    const header = this.#header();
+    if (this.#shared?.encoded !== encoded || this.#shared.message.leaderId !== header.leaderId)
+      this.#shared = { encoded, message: feedMessage(header, 'records', [encoded]) };
+    feed.offset = endOffset;
+    feed.activationId = undefined;
+    this.#sentBytes += encoded.length;
+    this.#send(feed, this.#shared.message);
   }
 
   #sendQuorum(feed: Feed): void {
     feed.sentVoters = this.#voterNames();
-    this.#send(feed, undefined, this.options.quorum().voters);
+    this.#send(feed, { ...this.#header(), voters: [...this.options.quorum().voters], part: undefined });
   }
 
-  #send(feed: Feed, part: Part, voters: readonly internal.QuorumVoter[] = []): void {
-    const { clusterId } = this.options.image();
-    const { leaderId } = this.options.quorum();
-    feed.sentLeader = leaderId;
-    if (part !== undefined) feed.activationId = undefined;
-    feed.blocked = !feed.stream.write({ clusterId, leaderId, voters: [...voters], part });
+  #header(): Pick<internal.FollowMetadataResponse, 'clusterId' | 'leaderId'> {
+    return { clusterId: this.options.image().clusterId, leaderId: this.options.quorum().leaderId };
+  }
+
+  #send(feed: Feed, message: internal.FollowMetadataResponse): void {
+    feed.sentLeader = message.leaderId;
+    this.#sentBytes += MESSAGE_BYTES;
+    feed.blocked = !feed.stream.write(message);
   }
 
   /** Returns the voters' ids and addresses, the only voter state that followers need. */

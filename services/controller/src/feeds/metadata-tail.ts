@@ -1,14 +1,17 @@
 /**
  * Keeps the newest committed batches for followers that are nearly up to date. Other followers get a snapshot of the
- * image, so the Raft log is never read back.
+ * image, so the Raft log is never read back. The batches stay encoded, outside the heap.
  *
  * Invariant: the batches are contiguous from `startOffset` to `endOffset`.
  */
 import { assert } from '@barnabas/common';
-import type { Batch } from '../core/index.js';
 
-interface TailEntry {
-  readonly batch: Batch;
+export interface TailEntry {
+  readonly baseOffset: number;
+  readonly endOffset: number;
+  /** A MetadataRecordBatch. */
+  readonly encoded: Uint8Array;
+  /** The size that counts towards the limit. */
   readonly bytes: number;
 }
 
@@ -29,13 +32,13 @@ export class MetadataTail {
     return this.#endOffset;
   }
 
-  append(batch: Batch, bytes: number): void {
+  append(batch: TailEntry): void {
     assert(batch.baseOffset === this.#endOffset, 'the tail has no gaps', {
       end: this.#endOffset,
       base: batch.baseOffset,
     });
-    this.#kept.push({ batch, bytes });
-    this.#bytes += bytes;
+    this.#kept.push(batch);
+    this.#bytes += batch.bytes;
     this.#endOffset = batch.endOffset;
     if (this.#bytes > this.maxBytes) this.#trim();
   }
@@ -49,15 +52,15 @@ export class MetadataTail {
   }
 
   /** Returns the batch that starts at `offset`, which must be within the tail. */
-  at(offset: number): Batch {
+  at(offset: number): TailEntry {
     let low = 0;
     let high = this.#kept.length - 1;
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
-      if ((this.#kept[middle]?.batch.baseOffset ?? 0) <= offset) low = middle;
+      if ((this.#kept[middle]?.baseOffset ?? 0) <= offset) low = middle;
       else high = middle - 1;
     }
-    const batch = this.#kept[low]?.batch;
+    const batch = this.#kept[low];
     assert(batch?.baseOffset === offset, "a follower's offset is at a batch boundary", {
       offset,
       found: batch?.baseOffset,
@@ -68,10 +71,10 @@ export class MetadataTail {
   /** Trims to half the limit, so that trimming is rare. */
   #trim(): void {
     let drop = 0;
-    for (const { batch, bytes } of this.#kept) {
+    for (const { endOffset, bytes } of this.#kept) {
       if (this.#bytes <= this.maxBytes / 2) break;
       this.#bytes -= bytes;
-      this.#startOffset = batch.endOffset;
+      this.#startOffset = endOffset;
       drop++;
     }
     this.#kept = this.#kept.slice(drop);

@@ -33,6 +33,8 @@ import {
   describeFeatures,
   describeTenants,
   electLeaders,
+  electionCandidates,
+  inSlices,
   listReassignments,
   markAssigned,
   markReassigned,
@@ -48,6 +50,7 @@ import { featuresOfQuorum } from '../state-machine/quorum-features.js';
 import { findInSources } from '../tasks/source-topics.js';
 import { scrubCluster } from '../scrub/cluster-scrub.js';
 import type { ScrubRoutes } from '../scrub/cluster-scrub.js';
+import { sliceSizeFor } from './slice-size.js';
 import { timeoutOf } from './deadline.js';
 import { quorumHandlers } from './quorum-service.js';
 import { requestKey } from './request-key.js';
@@ -67,7 +70,7 @@ export function adminService(
     let units = 0;
     const counted = (image: MetadataImage): Decision<R> => {
       const decision = decide(image);
-      units = decision.units.length;
+      units += decision.units.length;
       return decision;
     };
     const response = await runtime.submit(counted, timeoutMs, key);
@@ -106,7 +109,7 @@ export function adminService(
         ),
       ),
     incrementalAlterConfigs: (request, context) =>
-      change(request, context, (image) => alterConfigs(image, request, runtime.settings)),
+      change(request, context, (image) => alterConfigs(image, request, runtime.settings, runtime.cluster.sliceSize)),
     describeConfigs: async ({ resources, keys }) => {
       const image = await runtime.readCommitted();
       return { results: resources.map((resource) => describeConfig(image, resource, keys)) };
@@ -115,14 +118,29 @@ export function adminService(
     describeTenants: async (request) => ({
       tenants: describeTenants(await runtime.readCommitted(), request, runtime.tenants),
     }),
-    alterPartitionReassignments: (request, context) =>
-      change(request, context, (image) => markReassigned(image, alterReassignments(image, request, defaults), request)),
+    alterPartitionReassignments: async (request, context) => {
+      const size = sliceSizeFor(runtime, request.partitions, ({ topic, partition }) => `${partition}/${topic}`);
+      const decide = inSlices(
+        () => request.partitions,
+        size,
+        (image, partitions) => {
+          const slice = { ...request, partitions };
+          return markReassigned(image, alterReassignments(image, slice, defaults), slice);
+        },
+      );
+      return change(request, context, decide);
+    },
     listPartitionReassignments: async ({ topics }) => ({
       reassignments: listReassignments(await runtime.readCommitted(), topics),
     }),
     electLeaders: async (request, context) => {
       if (request.type !== v1.ElectionType.UNCLEAN && request.type !== v1.ElectionType.UNCLEAN_DRY_RUN) {
-        return change(request, context, (image) => electLeaders(image, request, defaults, runtime.full));
+        const decide = inSlices(
+          (image) => electionCandidates(image, request),
+          runtime.cluster.sliceSize,
+          (image, slice) => electLeaders(image, request, defaults, runtime.full, undefined, slice),
+        );
+        return change(request, context, decide);
       }
       const timeoutMs = timeoutOf(context, request.timeoutMs);
       const before = runtime.timeline.committed.topics;

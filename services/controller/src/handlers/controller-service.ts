@@ -11,6 +11,7 @@
  *   core/session-control.ts       StoreSessionState
  *   feeds/metadata-feeds.ts       FollowMetadata
  */
+import { partitionDataId } from '@barnabas/common';
 import { announcedFeatures, historyIdOf } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
@@ -19,17 +20,20 @@ import {
   allocateProducerIds,
   alterMirrorPartition,
   alterPartitions,
+  inSlices,
   reportOffline,
   storeSessionState,
 } from '../core/index.js';
 import type { ControllerRuntime } from '../state-machine/controller-runtime.js';
 import { localVersions } from '../state-machine/node-versions.js';
 import type { QuorumReadiness } from '../state-machine/readiness.js';
+import { URGENT } from '../state-machine/write-queue.js';
 import type { RecoveryFence } from '../recovery/recovery-fence.js';
 import type { MetadataScrubber } from '../scrub/metadata-scrubber.js';
 import { findInSources } from '../tasks/source-topics.js';
 import type { BrokerRoute } from '../tasks/unclean-elections.js';
 import { timeoutOf } from './deadline.js';
+import { sliceSizeFor } from './slice-size.js';
 
 export function controllerService(
   runtime: ControllerRuntime,
@@ -147,10 +151,14 @@ async function brokerHeartbeat(
   runtime.cluster.stalledDisks.recordHeartbeat(broker.id, request.stalledDisks?.disks ?? [], now);
   const hasNoDisk = request.haveAllDisksFailed === true || request.stalledDisks?.areAllHung === true;
   runtime.full.recordHeartbeat(broker.id, request.fullReplicas?.topics ?? [], hasNoDisk);
-  if (request.wantShutDown && broker.inControlledShutdown) runtime.sessions.shutsDownAt(broker, image.offset, now);
+  // The offset must include the last slice of the broker's leaderships.
+  if (request.wantShutDown && broker.inControlledShutdown && !runtime.cluster.hasPendingElections)
+    runtime.sessions.shutsDownAt(broker, image.offset, now);
   const response = await runtime.submit(
     (latest) => runtime.cluster.heartbeat(latest, request, runtime.now()),
     timeoutOf(context),
+    undefined,
+    URGENT,
   );
   runtime.watchSessions();
   runtime.logRollbackHolds();
@@ -169,10 +177,15 @@ async function alterPartition(
   { brokerId, brokerEpoch, partitions }: internal.AlterPartitionRequest,
   context: CallContext,
 ): Promise<internal.AlterPartitionResponse> {
-  const results = await runtime.submit((image) => {
-    const leader = runtime.cluster.registered(image, brokerId, brokerEpoch);
-    return alterPartitions(image, leader, partitions, runtime.settings.defaults, runtime.cluster.stalledDisks);
-  }, timeoutOf(context));
+  const decide = inSlices(
+    () => partitions,
+    sliceSizeFor(runtime, partitions, partitionDataId),
+    (image, slice) => {
+      const leader = runtime.cluster.registered(image, brokerId, brokerEpoch);
+      return alterPartitions(image, leader, slice, runtime.settings.defaults, runtime.cluster.stalledDisks);
+    },
+  );
+  const results = await runtime.submit(decide, timeoutOf(context));
   return { results };
 }
 
@@ -181,10 +194,15 @@ async function reportOfflineReplicas(
   { brokerId, brokerEpoch, replicas }: internal.ReportOfflineReplicasRequest,
   context: CallContext,
 ): Promise<internal.ReportOfflineReplicasResponse> {
-  await runtime.submit((image) => {
-    const holder = runtime.cluster.registered(image, brokerId, brokerEpoch);
-    return reportOffline(image, holder, replicas, runtime.settings.defaults);
-  }, timeoutOf(context));
+  const decide = inSlices(
+    () => replicas,
+    sliceSizeFor(runtime, replicas, partitionDataId),
+    (image, slice) => {
+      const holder = runtime.cluster.registered(image, brokerId, brokerEpoch);
+      return { ...reportOffline(image, holder, slice, runtime.settings.defaults), response: [] };
+    },
+  );
+  await runtime.submit(decide, timeoutOf(context));
   return { metadataOffset: runtime.timeline.committed.offset };
 }
 

@@ -22,6 +22,7 @@ import {
   AuditFailures,
   GatewayLeases,
   ClockReadings,
+  SLICE_PARTITIONS,
   TenantUsage,
   Timeline,
   TopicControl,
@@ -47,7 +48,8 @@ import { quorumView } from './quorum-view.js';
 import { SessionWatch } from '../tasks/broker-session-timer.js';
 import { UncleanElections } from '../tasks/unclean-elections.js';
 import type { BrokerRoute } from '../tasks/unclean-elections.js';
-import { WriteQueue } from './write-queue.js';
+import { URGENT, WriteQueue } from './write-queue.js';
+import type { SubmitOptions } from './write-queue.js';
 
 export interface ControllerRuntimeOptions {
   readonly settings: ControllerSettings;
@@ -101,12 +103,23 @@ export class ControllerRuntime implements StateMachine {
     const originMs = environment.clock.now() - environment.clock.monotonic();
     this.clocks = new ClockReadings({ machine: settings.machine, originMs });
     this.sessions = new BrokerSessions(settings.sessionTimeoutMs);
-    this.cluster = new ClusterControl(settings, this.sessions, this.full);
+    this.cluster = new ClusterControl(settings, this.sessions, this.full, SLICE_PARTITIONS);
     this.topics = new TopicControl(settings, environment.random, this.full.failed);
-    this.feeds = new MetadataFeeds({ image: () => this.timeline.committed, quorum: () => this.quorum });
+    this.feeds = new MetadataFeeds({
+      image: () => this.timeline.committed,
+      quorum: () => this.quorum,
+      slicer: environment.timers.slicer,
+      onFault: options.onFault,
+    });
     this.#queue = new WriteQueue({
       timeline: this.timeline,
       clock: environment.clock,
+      slicer: environment.timers.slicer,
+      backlog: {
+        isPending: () => this.cluster.hasPendingElections,
+        decideSlice: (image) => this.cluster.continueElections(image),
+        restart: () => this.cluster.restartElections(this.timeline.latest),
+      },
       propose: (commands, term) => this.#propose(commands, term),
       notController: () => this.notController(),
       onFault: options.onFault,
@@ -137,6 +150,7 @@ export class ControllerRuntime implements StateMachine {
       environment,
       brokers: options.brokers,
       image: () => this.timeline.latest,
+      sliceSize: () => this.cluster.sliceSize,
       checkActive: () => this.checkActive(),
       submit: (decide, timeoutMs, key) => this.submit(decide, timeoutMs, key),
       onError: (error) => this.#onSuperseded(error),
@@ -206,8 +220,13 @@ export class ControllerRuntime implements StateMachine {
     return { nodeId: this.quorum.leaderId, timeMs: Math.round(this.options.environment.clock.now()) };
   }
 
-  submit<R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number, key?: string): Promise<R> {
-    return this.#queue.submit(decide, timeoutMs, key);
+  submit<R>(
+    decide: (image: MetadataImage) => Decision<R>,
+    timeoutMs: number,
+    key?: string,
+    options?: SubmitOptions,
+  ): Promise<R> {
+    return this.#queue.submit(decide, timeoutMs, key, options);
   }
 
   /** Throws NOT_CONTROLLER unless this is the active controller. */
@@ -258,7 +277,7 @@ export class ControllerRuntime implements StateMachine {
       const committed = isOwnProposal ? this.timeline.commitStaged() : this.timeline.commit(decodeCommand(command));
       if (isOwnProposal) this.#publishCommitted(committed);
       this.healer.history.observe(this.timeline.committed, this.now());
-      this.feeds.append(committed.batch, command.length);
+      this.feeds.append(committed.batch, command.length, command);
     }
   }
 
@@ -334,6 +353,7 @@ export class ControllerRuntime implements StateMachine {
     this.clocks.forget();
     this.full.forget();
     this.cluster.stalledDisks.forget();
+    this.cluster.forgetElections();
     const clusterId = this.#clusterId;
     // The queue is empty, so these run in order and before any client request.
     const first = [
@@ -341,8 +361,10 @@ export class ControllerRuntime implements StateMachine {
         (image) =>
           withActivation(image, bootstrapCluster(image, clusterId, this.options.firstUsers), randomUuid(this.random)),
         NO_DEADLINE_MS,
+        undefined,
+        URGENT,
       ),
-      this.submit((image) => this.cluster.repair(image), NO_DEADLINE_MS),
+      this.submit((image) => this.cluster.repair(image), NO_DEADLINE_MS, undefined, URGENT),
     ];
     Promise.all(first)
       .then(() => {
@@ -386,7 +408,7 @@ export class ControllerRuntime implements StateMachine {
   }
 
   #expireSessions(goneId?: number): void {
-    this.submit((image) => this.cluster.expireSessions(image, this.now()), NO_DEADLINE_MS)
+    this.submit((image) => this.cluster.expireSessions(image, this.now()), NO_DEADLINE_MS, undefined, URGENT)
       .then((fenced) => {
         this.#commits.fenced(fenced.length);
         for (const brokerId of fenced) {

@@ -16,7 +16,7 @@ export class RecentChanges {
     if (key === undefined) return decide();
     if (this.#responses.has(key)) return { units: [], response: this.#responses.get(key) as R };
     const decision = decide();
-    if (decision.units.length === 0) return decision;
+    if (decision.units.length === 0 || decision.isUnfinished === true) return decision;
     this.#responses.set(key, decision.response);
     const [oldest = key] = this.#responses.keys();
     if (this.#responses.size > MAX_CHANGES) this.#responses.delete(oldest);

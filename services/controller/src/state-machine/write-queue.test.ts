@@ -1,10 +1,11 @@
-import { InvariantError, VirtualTime, deferred } from '@barnabas/common';
+import { InvariantError, TimeSlicer, VirtualTime, deferred } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
 import type { MetadataImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { Plan, Timeline } from '../core/index.js';
 import type { Decision } from '../core/index.js';
-import { WriteQueue } from './write-queue.js';
+import { URGENT, WriteQueue } from './write-queue.js';
+import type { WriteQueueOptions } from './write-queue.js';
 
 interface Proposal {
   readonly commands: readonly Uint8Array[];
@@ -23,6 +24,10 @@ beforeEach(() => {
   clock = new VirtualTime();
   proposals = [];
   faults = [];
+  createQueue();
+});
+
+function createQueue(options: Partial<WriteQueueOptions> = {}): void {
   queue = new WriteQueue({
     timeline,
     clock,
@@ -33,9 +38,10 @@ beforeEach(() => {
     },
     notController: () => new BarnabasError('NOT_CONTROLLER', 'not me'),
     onFault: (fault) => faults.push(fault),
+    ...options,
   });
   queue.activate(1);
-});
+}
 
 /** Returns a request that creates a topic, or fails if the image already has it. */
 function topic(name: string): (image: MetadataImage) => Decision<string> {
@@ -248,4 +254,71 @@ test.each(['a rejected proposal', 'a new term'])('after %s, a retried request is
   expect(await outcomes(retry)).toEqual(['pending']);
   commit(proposals[1]);
   expect([await outcomes(retry), topicNames(timeline.committed)]).toEqual([['a'], 'a']);
+});
+
+describe('slices', () => {
+  /** Commits proposals until none is left, and returns the topics that each one created. */
+  async function commitAll(): Promise<string[]> {
+    const created: string[] = [];
+    for (await outcomes(Promise.resolve()); proposals.length > 0; await new Promise(setImmediate)) {
+      const before = timeline.committed.topics.idsByName;
+      commit(proposals.shift());
+      created.push(timeline.committed.topics.idsByName.keysChangedSince(before).sort().join());
+    }
+    return created;
+  }
+
+  function backlogOf(...names: string[]) {
+    let next = 0;
+    return {
+      isPending: () => next < names.length,
+      decideSlice: (image: MetadataImage) => ({ ...topic(names[next++] ?? '')(image), response: undefined }),
+      restart: () => void (next = 0),
+    };
+  }
+
+  test('an unfinished request is decided again after its commit, and gets its last response', async () => {
+    const names = ['a1', 'a2', 'a3'];
+    const sliced = queue.submit(
+      (image) => ({ ...topic(names.shift() ?? '')(image), isUnfinished: names.length > 0 }),
+      1000,
+      'key',
+    );
+    await outcomes(sliced);
+    const other = submit('b');
+    expect(await commitAll()).toEqual(['a1', 'a2,b', 'a3']);
+    expect(await outcomes(sliced, other)).toEqual(['a3', 'b']);
+  });
+
+  test('an unfinished request fails if leadership ends between its slices', async () => {
+    const sliced = queue.submit((image) => ({ ...topic('a')(image), isUnfinished: true }), 1000);
+    await outcomes(sliced);
+    commit(proposals[0]);
+    queue.deactivate();
+    expect(await outcomes(sliced)).toEqual(['NOT_CONTROLLER']);
+  });
+
+  test('a group ends with its turn, and urgent requests overtake the rest', async () => {
+    class Exhausted extends TimeSlicer {
+      override get isOver(): boolean {
+        return true;
+      }
+    }
+    createQueue({ slicer: new Exhausted(() => 0, queueMicrotask) });
+    for (const name of ['a', 'b', 'c']) void submit(name);
+    void queue.submit(topic('heartbeat'), 1000, undefined, URGENT);
+    await new Promise(setImmediate);
+    expect(await commitAll()).toEqual(['a', 'heartbeat', 'b', 'c']);
+  });
+
+  test('the backlog gets one slice in each group, and starts again after a rejected proposal', async () => {
+    createQueue({ backlog: backlogOf('x', 'y', 'z') });
+    const rejected = submit('a');
+    await outcomes(rejected);
+    proposals.shift()?.done.reject(new BarnabasError('THROTTLING_QUOTA_EXCEEDED', 'full'));
+    expect(await outcomes(rejected)).toEqual(['THROTTLING_QUOTA_EXCEEDED']);
+    expect(proposals).toEqual([]);
+    await outcomes(submit('b'));
+    expect(await commitAll()).toEqual(['b,x', 'y', 'z']);
+  });
 });

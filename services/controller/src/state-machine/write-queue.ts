@@ -7,22 +7,44 @@
  * Only one group is in flight at a time, by design. Each group is decided on committed state, so nothing has to be
  * unwound if Raft rejects one. With 256 requests in flight, half of them share each sync.
  *
+ * A group ends when it has used up its turn. Long decisions are cut into slices, each of which is committed before the
+ * next is decided: an unfinished request goes back into the queue, and the backlog gets one slice in each group.
+ *
  * Invariants:
  *   WQ1  nothing is decided unless this controller leads, and nothing decided in one term is proposed in another
  *   WQ2  no response is sent before all the state that it was based on is committed
  *   WQ3  each request gets exactly one response
  */
 import { InvariantError, assert, present, toError } from '@barnabas/common';
-import type { Clock } from '@barnabas/common';
+import type { Clock, TimeSlicer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { Decision, Timeline, Unit } from '../core/index.js';
 import { encodeCommand, packUnits } from './raft-command.js';
 import { RecentChanges } from './recent-changes.js';
 
+/** Work that decisions have left, and that no request waits for. */
+export interface Backlog {
+  isPending(): boolean;
+  decideSlice(image: MetadataImage): Decision<void>;
+  /** Decided slices were not committed. */
+  restart(): void;
+}
+
+export interface SubmitOptions {
+  /** The request overtakes others that have not fitted into a group. */
+  readonly isUrgent?: boolean;
+}
+
+/** For the requests that keep brokers alive or fence them, which must not wait for a queue of large changes. */
+export const URGENT: SubmitOptions = { isUrgent: true };
+
 export interface WriteQueueOptions {
   readonly timeline: Timeline;
   readonly clock: Clock;
+  /** Without it, only the number of requests limits a group. */
+  readonly slicer?: TimeSlicer | undefined;
+  readonly backlog?: Backlog;
   /** Resolves when the commands are committed and applied here. */
   readonly propose: (commands: readonly Uint8Array[], term: number) => Promise<unknown>;
   /** Returns the error for requests that arrive while this controller is not active. */
@@ -34,7 +56,7 @@ interface Job {
   /** Throws only BarnabasError. The decision's response is a function that completes the request. */
   readonly decide: (image: MetadataImage) => Decision<() => void>;
   readonly fail: (error: BarnabasError) => void;
-  readonly deadlineMs: number;
+  readonly isUrgent: boolean;
 }
 
 /** A group that is being built. */
@@ -54,6 +76,8 @@ export class WriteQueue {
   #running = false;
   #jobs: Job[] = [];
   #decidedAtMs = 0;
+  /** After a rejected proposal, the backlog waits for the next request instead of being retried in a loop. */
+  #isBacklogHeld = false;
   /** Commands of the in-flight group, oldest first. */
   readonly #inFlight: Uint8Array[] = [];
   readonly #recent = new RecentChanges();
@@ -86,21 +110,33 @@ export class WriteQueue {
    * Decides and commits a request. Resolves with the decision's response, or rejects with a BarnabasError. Of the
    * requests with the same `key`, only one makes a change, and the later ones get its response.
    */
-  submit<R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number, key?: string): Promise<R> {
+  submit<R>(
+    decide: (image: MetadataImage) => Decision<R>,
+    timeoutMs: number,
+    key?: string,
+    { isUrgent = false }: SubmitOptions = {},
+  ): Promise<R> {
     if (this.#term === undefined) return Promise.reject(this.options.notController());
     if (this.#jobs.length >= MAX_WAITING) {
       const text = `The controller has ${this.#jobs.length} queued requests. Retry later.`;
       return Promise.reject(new BarnabasError('THROTTLING_QUOTA_EXCEEDED', text));
     }
+    const term = this.#term;
+    const deadlineMs = this.options.clock.monotonic() + timeoutMs;
     return new Promise<R>((resolve, reject) => {
-      this.#jobs.push({
+      let hasBegun = false;
+      const job: Job = {
         decide: (image) => {
-          const { response, ...rest } = this.#recent.decide(key, () => decide(image));
-          return { ...rest, response: () => resolve(response) };
+          if (this.options.clock.monotonic() > deadlineMs) throw timedOut(hasBegun);
+          hasBegun = true;
+          const { response, isUnfinished, ...rest } = this.#recent.decide(key, () => decide(image));
+          return { ...rest, response: () => (isUnfinished === true ? this.#requeue(job, term) : resolve(response)) };
         },
         fail: reject,
-        deadlineMs: this.options.clock.monotonic() + timeoutMs,
-      });
+        isUrgent,
+      };
+      this.#jobs.push(job);
+      this.#isBacklogHeld = false;
       this.#start();
     });
   }
@@ -116,6 +152,19 @@ export class WriteQueue {
     return true;
   }
 
+  #requeue(job: Job, term: number): void {
+    if (this.#term === term) this.#jobs.push(job);
+    else job.fail(this.options.notController());
+  }
+
+  get #hasBacklog(): boolean {
+    return !this.#isBacklogHeld && this.options.backlog?.isPending() === true;
+  }
+
+  get #hasWork(): boolean {
+    return this.#jobs.length > 0 || this.#hasBacklog;
+  }
+
   #start(): void {
     if (this.#running) return;
     this.#running = true;
@@ -127,8 +176,10 @@ export class WriteQueue {
 
   async #drain(): Promise<void> {
     try {
-      for (let term = this.#term; term !== undefined && this.#jobs.length > 0; term = this.#term) {
-        await this.#execute(this.#nextGroup(), term);
+      for (let term = this.#term; term !== undefined && this.#hasWork; term = this.#term) {
+        await this.#execute(term);
+        // A group without records has not waited for anything.
+        if (this.#hasWork) await this.options.slicer?.pause();
       }
     } finally {
       // Reset in the same turn that found the queue empty, so that the next job restarts the loop.
@@ -136,28 +187,34 @@ export class WriteQueue {
     }
   }
 
-  #nextGroup(): Job[] {
-    const group = this.#jobs.slice(0, MAX_GROUP);
-    this.#jobs = this.#jobs.slice(MAX_GROUP);
-    return group;
-  }
-
-  async #execute(group: readonly Job[], term: number): Promise<void> {
+  async #execute(term: number): Promise<void> {
+    const group: Job[] = [];
     try {
       await this.#decideAndCommit(group, term);
     } catch (fault) {
       // The role is ending. Rejecting a job that has already completed has no effect.
-      this.deactivate();
       const text = 'The controller is shutting down because of an internal error';
-      for (const job of group) job.fail(new BarnabasError('UNKNOWN_SERVER_ERROR', text));
+      for (const job of [...group, ...this.#jobs]) job.fail(new BarnabasError('UNKNOWN_SERVER_ERROR', text));
+      this.deactivate();
       throw fault;
     }
   }
 
-  async #decideAndCommit(group: readonly Job[], term: number): Promise<void> {
-    this.#decidedAtMs = this.options.clock.monotonic();
-    const draft: Draft = { image: this.options.timeline.latest, units: [] };
-    const decisions = group.map((job) => ({ job, respond: this.#decide(job, draft) }));
+  /** Moves the jobs that it decides from the queue into `group`. */
+  async #decideAndCommit(group: Job[], term: number): Promise<void> {
+    const { clock, timeline, backlog, slicer } = this.options;
+    this.#decidedAtMs = clock.monotonic();
+    const draft: Draft = { image: timeline.latest, units: [] };
+    if (this.#hasBacklog && backlog !== undefined) addTo(draft, backlog.decideSlice(draft.image));
+    const decisions: { readonly job: Job; readonly respond: () => void }[] = [];
+    for (const job of this.#jobs) {
+      const isFull = slicer?.isOver === true || group.length >= MAX_GROUP;
+      if (isFull && group.length > 0) break;
+      group.push(job);
+      decisions.push({ job, respond: this.#decide(job, draft) });
+    }
+    const rest = this.#jobs.slice(group.length);
+    this.#jobs = [...rest.filter(({ isUrgent }) => isUrgent), ...rest.filter(({ isUrgent }) => !isUrgent)];
     this.#stage(draft, term);
     const rejection = await this.#commit(term);
     for (const { job, respond } of decisions) {
@@ -168,21 +225,8 @@ export class WriteQueue {
 
   /** Decides one request on the state left by the previous ones. Returns a function that sends its response. */
   #decide(job: Job, draft: Draft): () => void {
-    if (this.options.clock.monotonic() > job.deadlineMs) {
-      const error = new BarnabasError(
-        'REQUEST_TIMED_OUT',
-        "The request timed out in the controller's queue and was not applied",
-      );
-      return () => job.fail(error);
-    }
     try {
-      const { units, image, response } = job.decide(draft.image);
-      if (units.length > 0) {
-        draft.image = present(image, 'the image that results from a decision with records');
-        // Avoid spread syntax: there may be more units than the argument limit of a call.
-        for (const unit of units) draft.units.push(unit);
-      }
-      return response;
+      return addTo(draft, job.decide(draft.image));
     } catch (error) {
       // An untyped error is a bug. It ends the role, and the caller gets no details.
       if (!(error instanceof BarnabasError)) throw error;
@@ -218,8 +262,22 @@ export class WriteQueue {
     this.#inFlight.length = 0;
     this.#recent.clear();
     this.options.timeline.dropStaged();
+    this.options.backlog?.restart();
+    this.#isBacklogHeld = true;
     // The outcome is unknown: part of the group may still commit. Make no more decisions on possibly stale state until
     // Raft reports this controller's role.
     if (error.errorName === 'REQUEST_TIMED_OUT') this.deactivate();
   }
+}
+
+function addTo<R>(draft: Draft, { units, image, response }: Decision<R>): R {
+  if (units.length > 0) draft.image = present(image, 'the image that results from a decision with records');
+  // Avoid spread syntax: there may be more units than the argument limit of a call.
+  for (const unit of units) draft.units.push(unit);
+  return response;
+}
+
+function timedOut(hasBegun: boolean): BarnabasError {
+  const outcome = hasBegun ? 'was applied in part. Repeat it to apply the rest.' : 'was not applied';
+  return new BarnabasError('REQUEST_TIMED_OUT', `The request timed out in the controller's queue and ${outcome}`);
 }

@@ -11,7 +11,14 @@ import { nodeEndpointOf } from '@barnabas/metadata';
 import type { BrokerImage, ConfiguredBroker, MetadataImage } from '@barnabas/metadata';
 import { internal, v1 } from '@barnabas/protocol';
 import type { Connector, Environment } from '@barnabas/rpc';
-import { dueForUncleanElection, electLeaders, hasUsableLeader, namedPartitions, serves } from '../core/index.js';
+import {
+  dueForUncleanElection,
+  electLeaders,
+  electionCandidates,
+  hasUsableLeader,
+  inSlices,
+  serves,
+} from '../core/index.js';
 import type { Decision, FullReplicas, InspectedLogs, PartitionAt } from '../core/index.js';
 
 export interface BrokerRoute {
@@ -27,6 +34,8 @@ export interface UncleanElectionsOptions {
   /** Without a route, no broker can be asked. */
   readonly brokers: BrokerRoute | undefined;
   readonly image: () => MetadataImage;
+  /** The most partitions that one decision changes. */
+  readonly sliceSize: () => number;
   readonly checkActive: () => void;
   readonly submit: <R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number, key?: string) => Promise<R>;
   /** An automatic election has failed, usually because this controller is no longer active. */
@@ -74,9 +83,7 @@ export class UncleanElections {
 
   async #electDue(signal: AbortSignal): Promise<void> {
     const { image, defaults, onError } = this.options;
-    const topics = dueForUncleanElection(image(), defaults)
-      .flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partitions: [partition] })))
-      .slice(0, MAX_AUTOMATIC_PARTITIONS);
+    const topics = dueForUncleanElection(image(), defaults, MAX_AUTOMATIC_PARTITIONS);
     if (topics.length > 0)
       await this.#elect({ type: v1.ElectionType.UNCLEAN, topics }, true, AUTOMATIC_TIMEOUT_MS).catch(onError);
     if (signal.aborted) return;
@@ -94,14 +101,19 @@ export class UncleanElections {
     const { clock } = environment;
     const deadline = clock.monotonic() + timeoutMs;
     const inspected = await this.#inspect(request, deadline - timeoutMs / 2);
-    const decide = (image: MetadataImage): Decision<v1.ElectLeadersResult[]> => {
-      const decision = electLeaders(image, request, defaults, full, {
-        logsOf: (at) => inspected.get(stateOf(image, at)),
-        isAutomatic,
-      });
-      if (request.type === v1.ElectionType.UNCLEAN) this.#logLosses(image, decision.response);
-      return decision;
-    };
+    const unclean = (image: MetadataImage) => ({
+      logsOf: (at: PartitionAt) => inspected.get(stateOf(image, at)),
+      isAutomatic,
+    });
+    const decide = inSlices(
+      (image) => electionCandidates(image, request),
+      this.options.sliceSize(),
+      (image, slice) => {
+        const decision = electLeaders(image, request, defaults, full, unclean(image), slice);
+        if (request.type === v1.ElectionType.UNCLEAN) this.#logLosses(image, decision.response);
+        return decision;
+      },
+    );
     return submit(decide, deadline - clock.monotonic(), key);
   }
 
@@ -121,20 +133,22 @@ export class UncleanElections {
   }
 
   /** Returns the complete responses by `stateOf`. Asks again until all partitions have them, or until the deadline. */
-  async #inspect({ topics }: Request, deadline: number): Promise<ReadonlyMap<string, InspectedLogs>> {
+  async #inspect(request: Request, deadline: number): Promise<ReadonlyMap<string, InspectedLogs>> {
     const { clock, timers } = this.options.environment;
     const complete = new Map<string, InspectedLogs>();
     const failures = new Map<number, number>();
     const missing = (image: MetadataImage): PartitionAt[] =>
-      withoutLeader(image, topics).filter((at) => !complete.has(stateOf(image, at)));
+      withoutLeader(image, request).filter((at) => !complete.has(stateOf(image, at)));
     for (;;) {
       this.options.checkActive();
       const image = this.options.image();
       const logs = new Map(missing(image).map((at) => [at, new Map<number, internal.InspectedLog>()]));
       const isAwaited = (id: number): boolean =>
         serves(image.brokers.get(id)) && (failures.get(id) ?? 0) < MAX_FAILED_CALLS;
+      const byBroker = new Map([...image.brokers.keys()].map((id) => [id, [] as PartitionAt[]]));
+      for (const at of logs.keys()) for (const id of at.partition.replicas) byBroker.get(id)?.push(at);
       const calls = [...image.brokers.values()].map(async (broker) => {
-        const own = [...logs.keys()].filter(({ partition }) => partition.replicas.includes(broker.id));
+        const own = byBroker.get(broker.id) ?? [];
         if (own.length === 0 || !isAwaited(broker.id)) return;
         const responses = await this.#ask(image.clusterId, broker, own);
         if (responses === undefined) failures.set(broker.id, (failures.get(broker.id) ?? 0) + 1);
@@ -181,8 +195,8 @@ export class UncleanElections {
   }
 }
 
-function withoutLeader(image: MetadataImage, topics: Request['topics']): PartitionAt[] {
-  return namedPartitions(image, topics).flatMap(({ topic: name, partition: number }) => {
+function withoutLeader(image: MetadataImage, request: Request): PartitionAt[] {
+  return electionCandidates(image, request).flatMap(({ topic: name, partition: number }) => {
     const topic = image.topics.named(name);
     const partition = topic?.partitions[number];
     return topic === undefined || partition === undefined || hasUsableLeader(partition)

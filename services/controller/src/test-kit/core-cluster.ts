@@ -51,6 +51,26 @@ export class CoreCluster {
     return response;
   }
 
+  /** Commits all slices of a request and returns its response. */
+  runSlices<R>(decide: (image: MetadataImage) => Decision<R>): R {
+    for (;;) {
+      const decision = decide(this.image);
+      this.run(decision);
+      if (decision.isUnfinished !== true) return decision.response;
+    }
+  }
+
+  /** Commits the pending elections, and returns the number of records in each slice. */
+  finishElections(): number[] {
+    const sizes: number[] = [];
+    while (this.cluster.hasPendingElections) {
+      const decision = this.cluster.continueElections(this.image);
+      this.run(decision);
+      sizes.push(decision.units.length);
+    }
+    return sizes;
+  }
+
   /** The automatic unclean elections that are due, if no broker can be asked for its log. */
   dueElections(): Decision<unknown> {
     const { defaults } = this.settings;
@@ -77,7 +97,7 @@ export class CoreCluster {
   }
 
   register(request: internal.RegisterBrokerRequest): internal.RegisterBrokerResponse {
-    const response = this.run(this.cluster.register(this.image, request, this.now));
+    const response = this.runSlices((image) => this.cluster.register(image, request, this.now));
     this.sessions.recordContact({ id: request.brokerId, epoch: response.brokerEpoch }, 0, this.now);
     return response;
   }
@@ -90,10 +110,10 @@ export class CoreCluster {
     const broker = this.cluster.registered(this.image, request.brokerId, request.brokerEpoch);
     this.sessions.recordContact(broker, request.metadataOffset, this.now);
     this.full.recordHeartbeat(brokerId, request.fullReplicas?.topics ?? []);
-    if (request.wantShutDown && broker.inControlledShutdown) {
+    if (request.wantShutDown && broker.inControlledShutdown && !this.cluster.hasPendingElections) {
       this.sessions.shutsDownAt(broker, this.image.offset, this.now);
     }
-    return this.run(this.cluster.heartbeat(this.image, request, this.now));
+    return this.runSlices((image) => this.cluster.heartbeat(image, request, this.now));
   }
 
   /** Registers and unfences a broker. */

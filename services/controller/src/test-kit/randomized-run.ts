@@ -39,6 +39,8 @@ interface Data {
 export interface RunOptions {
   readonly brokers?: number;
   readonly steps?: number;
+  /** With it, other events and failovers happen between the slices of elections. */
+  readonly sliceSize?: number;
   /** A replication bug to inject, to confirm that a check detects it. */
   readonly bug?: 'watermark-below-min-isr' | 'early-admission' | undefined;
 }
@@ -76,6 +78,7 @@ export class RandomizedClusterRun {
       for (let partition = 0; partition < 3; partition++) this.#data.set(`${partition}/${name}`, emptyData(name));
     }
     this.#previous = this.core.image;
+    this.core.cluster.sliceSize = options.sliceSize ?? Infinity;
   }
 
   /** Runs the steps. Throws on a violation, with the seed and the last steps. */
@@ -115,6 +118,7 @@ export class RandomizedClusterRun {
       [3, () => this.#elect()],
       [3, () => this.#failOver()],
       [6, () => this.#fill()],
+      [this.core.cluster.hasPendingElections ? 100 : 0, () => this.#continueElections()],
     ];
     let remaining = this.#random.below(weights.reduce((sum, [weight]) => sum + weight, 0));
     for (const [weight, action] of weights) {
@@ -126,10 +130,15 @@ export class RandomizedClusterRun {
     }
   }
 
+  #continueElections(): string {
+    this.core.run(this.core.cluster.continueElections(this.core.image));
+    return 'a slice of elections';
+  }
+
   #append(): string {
     const target = this.#pick();
     const { leader } = target.partition;
-    if (leader === NO_LEADER) return 'no leader to append';
+    if (!this.#leads(leader)) return 'no leader to append';
     const log = logOf(target.data, leader);
     log.push(this.#next++);
     return `append at ${leader} of ${target.name}, log end ${log.length}`;
@@ -142,7 +151,7 @@ export class RandomizedClusterRun {
     const follower = this.#pickId(
       replicas.filter((id) => id !== leader && this.#runs(id) && !offlineReplicas.includes(id)),
     );
-    if (leader === NO_LEADER || follower === undefined) return 'no follower to copy';
+    if (!this.#leads(leader) || follower === undefined) return 'no follower to copy';
     const source = logOf(target.data, leader);
     const commonPrefixLength = commonLength(source, logOf(target.data, follower));
     const end = commonPrefixLength + this.#random.below(source.length - commonPrefixLength + 1);
@@ -315,7 +324,7 @@ export class RandomizedClusterRun {
     const value = String(1 + this.#random.below(3));
     const ops = [{ key: 'min.insync.replicas', type: v1.AlterConfigOpType.SET, value }];
     const request = { resources: [{ resource, ops }], validateOnly: false };
-    this.core.run(alterConfigs(this.core.image, request, this.core.settings));
+    this.core.runSlices((image) => alterConfigs(image, request, this.core.settings, this.core.cluster.sliceSize));
     return `min.insync.replicas of ${name} is ${value}`;
   }
 
@@ -337,7 +346,15 @@ export class RandomizedClusterRun {
     const { core } = this;
     core.sessions.activate(core.image, core.now);
     core.full.forget();
-    const { units } = core.cluster.repair(core.image);
+    const wasPending = core.cluster.hasPendingElections;
+    core.cluster.forgetElections();
+    const repair = core.cluster.repair(core.image);
+    if (wasPending || core.cluster.hasPendingElections) {
+      core.run(repair);
+      return 'another controller, which continues the elections';
+    }
+    const { units } = repair;
+    if (this.options.sliceSize !== undefined) core.run(repair);
     // A lower min.insync.replicas may have made a member that is shutting down dispensable. It leaves soon anyway.
     const isSettled = units.length === 0 || this.#brokers.some((id) => this.#runs(id) && !this.#isServing(id));
     assert(isSettled, 'there is nothing to repair between two decisions', { units: JSON.stringify(units) });
@@ -357,6 +374,8 @@ export class RandomizedClusterRun {
       this.#history.push(this.#restart(id));
       this.#checkAll();
     }
+    core.finishElections();
+    this.#checkAll();
     for (const { topic, number, name } of this.#allPartitions()) {
       const target = this.#partitionRef(topic, number);
       assert(target.partition.leader !== NO_LEADER, 'when all are back every partition has a leader', {
@@ -399,7 +418,8 @@ export class RandomizedClusterRun {
     assert(elr.length === 0 || isr.length < rules.minIsr(partition), 'PC2: no replica is eligible beside a large ISR', {
       name,
     });
-    assert(leader !== NO_LEADER || ![...isr, ...elr].some(usable), 'PC3: a partition has a leader', { name });
+    const mayLackLeader = this.core.cluster.hasPendingElections || ![...isr, ...elr].some(usable);
+    assert(leader !== NO_LEADER || mayLackLeader, 'PC3: a partition has a leader', { name });
     assert(includesAll(addingReplicas) && includesAll(removingReplicas), 'what is added or removed is a replica', {
       name,
     });
@@ -432,7 +452,7 @@ export class RandomizedClusterRun {
 
   #checkData({ partition, data, name, topic }: PartitionRef, before: PartitionImage | undefined): void {
     const { leader, leaderEpoch } = partition;
-    if (leader === NO_LEADER) return;
+    if (!this.#leads(leader)) return;
     const log = logOf(data, leader);
     if (leaderEpoch !== data.leaderEpoch) {
       const trusted = [...(before?.isr ?? [leader])];
@@ -489,6 +509,13 @@ export class RandomizedClusterRun {
 
   #runs(id: number): boolean {
     return !this.core.broker(id).fenced;
+  }
+
+  /** A fenced broker is the leader in name only, until a slice replaces it. */
+  #leads(leader: number): boolean {
+    if (leader === NO_LEADER) return false;
+    assert(this.#runs(leader) || this.core.cluster.hasPendingElections, 'a fenced broker does not stay the leader');
+    return this.#runs(leader);
   }
 
   #isServing(id: number): boolean {

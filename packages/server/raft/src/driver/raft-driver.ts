@@ -103,6 +103,7 @@ export class RaftDriver implements RaftNode {
       () => storage.readSnapshot(),
       () => this.#wake(),
       onFault,
+      timers.slicer,
     );
     const onSnapshotCreated = this.#input((mark: SnapshotMark) => core.compact(mark));
     this.#snapshotter = new Snapshotter(storage, this.#writeQueue, config, onSnapshotCreated, onFault);

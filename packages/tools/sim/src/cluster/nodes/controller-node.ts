@@ -33,7 +33,7 @@ export class ControllerNode extends RoleNode {
   }
 
   protected make({ environment, connector, files }: ProcessDependencies): Role {
-    const { plan, bug } = this.env;
+    const { plan, bug, rng } = this.env;
     return createController({
       config: { ...plan.controllerConfig, ...bug.controllerConfig, ...this.machineConfig, 'node.id': this.id },
       environment,
@@ -41,6 +41,8 @@ export class ControllerNode extends RoleNode {
       store: files,
       observer: (runtime) => {
         this.#runtime = runtime;
+        // The clusters here are too small for the real slices.
+        if (rng.chance(0.5)) runtime.cluster.sliceSize = 1 + rng.below(3);
         bug.controller?.(runtime);
       },
       ...this.roleOptions(),
