@@ -468,7 +468,7 @@ export class Partition<Token = unknown> {
 
   #isIsrValid(): boolean {
     const { isr, replicas } = this;
-    for (const id of isr) if (!replicas.includes(id)) return false;
+    for (let index = 0; index < isr.length; index++) if (!replicas.includes(isr[index] as number)) return false;
     return isr.includes(this.leader);
   }
 

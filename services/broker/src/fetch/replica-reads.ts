@@ -36,6 +36,7 @@ import { Subscription, isInLog } from './subscription.js';
 import type { ReplicaPartition } from '../core/replica-partition.js';
 import type { ReadAdmission } from './read-admission.js';
 import type { ReadReplicaSelector } from './read-replica-selector.js';
+import { joinBatches } from '../replicas/join-batches.js';
 import { isInTieredStorage } from '../replicas/online-logs.js';
 import type { Replicas } from '../replicas/replica-driver.js';
 
@@ -94,6 +95,8 @@ export class ReplicaReads implements PartitionReads {
   #blocked = false;
   #closed = false;
   #isWaitingForMemory = false;
+  #isPumpDue = false;
+  #isPumping = false;
 
   constructor(
     private readonly parts: ReplicaReadParts,
@@ -217,8 +220,16 @@ export class ReplicaReads implements PartitionReads {
     if (subscription.state !== 'waiting') return;
     if (!subscription.isDue(this.#onDue)) return;
     this.#enqueue(subscription);
-    this.#pump();
+    if (this.#isPumpDue) return;
+    // One write commits many partitions. They are all served in one pass, after the replica manager's turn.
+    this.#isPumpDue = true;
+    void Promise.resolve().then(this.#pumpWhenDue);
   }
+
+  readonly #pumpWhenDue = (): void => {
+    this.#isPumpDue = false;
+    if (!this.#closed) this.#pump();
+  };
 
   #enqueue(subscription: Subscription): void {
     subscription.state = 'ready';
@@ -236,8 +247,21 @@ export class ReplicaReads implements PartitionReads {
 
   /** Sends buffered data and starts new reads, as far as credit, the sink and scheduling allow. */
   #pump(): void {
-    this.#flush();
-    this.#continueReading();
+    // The sink may grant credit while it takes a message. The running pass then uses it.
+    if (this.#isPumping) return;
+    this.#isPumping = true;
+    try {
+      do {
+        this.#flush();
+        this.#continueReading();
+      } while (this.#canSend);
+    } finally {
+      this.#isPumping = false;
+    }
+  }
+
+  get #canSend(): boolean {
+    return this.#unsent.length > 0 && !this.#blocked && this.#credit > 0;
   }
 
   #continueReading(): void {
@@ -274,12 +298,13 @@ export class ReplicaReads implements PartitionReads {
         this.#reads = 0;
         this.#reserved = 0;
       }
-      this.#continueReading();
+      this.#pump();
     });
   }
 
   #mayRead(inFlight: number): boolean {
-    if (this.#isWaitingForMemory) return false;
+    // Data from the cache reserves no credit, so it is sent before the next read is sized.
+    if (this.#isWaitingForMemory || this.#canSend) return false;
     return !this.#blocked && inFlight + this.#unsent.length < MAX_READS && this.#credit > this.#reserved;
   }
 
@@ -288,33 +313,40 @@ export class ReplicaReads implements PartitionReads {
     assert(log !== undefined, 'the log of a ready subscription is open');
     const maxBytes = Math.min(subscription.maxBytes, this.#credit - this.#reserved);
     subscription.state = 'reading';
+    const request = { offset, maxBytes, maxOffset, minOneBatch: true, committedOnly: subscription.isCommittedOnly };
+    const cached = log.readCached?.(request);
+    if (cached !== undefined) {
+      this.#hasRead(subscription, cached, maxOffset);
+      return;
+    }
     const number = isRemote ? 0 : ++this.#lastRead;
     const reserved = isRemote ? undefined : maxBytes;
     if (isRemote) this.#remoteReads += 1;
     else this.#reads += 1;
     this.#reserved += reserved ?? 0;
-    const request = { offset, maxBytes, maxOffset, minOneBatch: true, committedOnly: subscription.isCommittedOnly };
     const { admission, hungDisks } = this.parts;
     const source: Pick<typeof log, 'read'> = hungDisks ? { read: (part) => hungDisks.read(log, part) } : log;
     admission.read(source, request, isRemote).then(
       (result) => {
         this.#releaseRead(number, reserved);
-        try {
-          assert(result.nextOffset <= maxOffset, 'F1: nothing at or above the high watermark is read', {
-            nextOffset: result.nextOffset,
-            maxOffset,
-          });
-          if (subscription.state === 'reading') this.#take(subscription, result, maxOffset);
-          if (!this.#closed) this.#pump();
-        } catch (error) {
-          this.#readFailed(subscription, error);
-        }
+        this.#hasRead(subscription, result, maxOffset);
+        if (!this.#closed) this.#pump();
       },
       (error: unknown) => {
         this.#releaseRead(number, reserved);
         this.#readFailed(subscription, error);
       },
     );
+  }
+
+  #hasRead(subscription: Subscription, result: ReadResult, maxOffset: number): void {
+    try {
+      const { nextOffset } = result;
+      assert(nextOffset <= maxOffset, 'F1: nothing at or above the high watermark is read', { nextOffset, maxOffset });
+      if (subscription.state === 'reading') this.#take(subscription, result, maxOffset);
+    } catch (error) {
+      this.#readFailed(subscription, error);
+    }
   }
 
   /** `reserved` is undefined for a read from tiered storage. */
@@ -391,10 +423,13 @@ export class ReplicaReads implements PartitionReads {
     for (let next = this.#unsent.peek(); next !== undefined; next = this.#unsent.peek()) {
       const isWanted = next.subscription.state === 'reading';
       if (isWanted && (this.#blocked || this.#credit <= 0)) return;
-      // Dequeue first: the sink may grant credit during delivery, which re-enters this method.
       this.#unsent.shift();
-      if (isWanted) this.#deliver(next);
-      else this.memory.release(next.bytes);
+      try {
+        if (isWanted) this.#deliver(next);
+        else this.memory.release(next.bytes);
+      } catch (error) {
+        this.#end(next.subscription, this.#toBarnabasError(error));
+      }
     }
   }
 
@@ -408,10 +443,12 @@ export class ReplicaReads implements PartitionReads {
     if (isLast) {
       subscription.state = 'waiting';
       // Requeue at the back for fairness. The next read starts while this message is being sent.
-      if (subscription.isDue(this.#onDue)) this.#enqueue(subscription);
-      this.#continueReading();
+      if (subscription.isDue(this.#onDue)) {
+        this.#enqueue(subscription);
+        this.#continueReading();
+      }
     }
-    this.#send(this.#message(subscription, joined(batches), nextOffset), () => this.memory.release(bytes));
+    this.#send(this.#message(subscription, joinBatches(batches), nextOffset), () => this.memory.release(bytes));
   }
 
   #message({ id, partition, log }: Subscription, batches: Buffer, nextOffset: number): v1.FetchResponse {
@@ -468,18 +505,4 @@ function diverged(
     `${topic}-${partition.partition} was truncated. The consumer read up to offset ${position} in leader epoch ${lastFetchedEpoch}, but the log diverges at or before offset ${endOffset}.`,
     { topic, partition: partition.partition, position, lastFetchedEpoch, endOffset },
   );
-}
-
-/** Concatenates batches. Avoids a copy if they are adjacent in memory, as they are after a single file read. */
-function joined(batches: readonly Buffer[]): Buffer {
-  const [first] = batches;
-  if (first === undefined) return NO_BATCHES;
-  if (batches.length === 1) return first;
-  const { buffer, byteOffset } = first;
-  let end = byteOffset;
-  for (const batch of batches) {
-    if (batch.byteOffset !== end || batch.buffer !== buffer) return Buffer.concat(batches);
-    end += batch.length;
-  }
-  return Buffer.from(buffer, byteOffset, end - byteOffset);
 }

@@ -220,7 +220,9 @@ export class ReplicaEffects {
     }
     let result;
     try {
-      result = log.appendAsFollower(data.bytes as Buffer, { expiredRequestsEndOffset: data.expiredRequestsEndOffset });
+      // A follower changes nothing in the batches, and drops them from memory once they are written.
+      const { expiredRequestsEndOffset } = data;
+      result = log.appendAsFollower(data.bytes as Buffer, { ownsBuffer: true, expiredRequestsEndOffset });
     } catch (caught) {
       if (caught instanceof InvariantError) throw caught;
       const error = toBarnabasError(caught);

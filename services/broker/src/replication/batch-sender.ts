@@ -14,6 +14,7 @@
 import type { ReadResult } from '@barnabas/log';
 import { Fifo } from '../core/fifo.js';
 import { replicaErrors } from '../core/index.js';
+import { joinBatches } from '../replicas/join-batches.js';
 import { isInTieredStorage } from '../replicas/online-logs.js';
 import type { HungDisks } from '../disks/hung-disks.js';
 import type { BrokerMetrics } from '../metrics/broker-metrics.js';
@@ -86,20 +87,31 @@ export class BatchSender implements Throttled {
   readonly #credit = new Credit();
   readonly #throttledCredit = new Credit();
   #reads = 0;
+  #isPumpDue = false;
   readonly #readingRemote = new Set<ServedPartition>();
 
   constructor(
     private readonly options: BatchSenderOptions,
     private readonly followerId: number,
     private readonly sendGate: SendGate,
+    /** Called after each pass that has sent batches. */
+    private readonly onSent?: () => void,
   ) {}
 
   /** Queues the handle if it has data to send and is not already queued. */
   enqueueIfReady(served: ServedPartition): void {
     if (served.state !== 'waiting' || served.position >= served.partition.logEndOffset) return;
-    this.#queue(served);
-    this.#pump();
+    if (this.#queue(served) === this.#lagging) return this.#pump();
+    if (this.#isPumpDue) return;
+    // A request appends to many partitions. Those in sync are all served in one pass, after its last append.
+    this.#isPumpDue = true;
+    void Promise.resolve().then(this.#pumpWhenDue);
   }
+
+  readonly #pumpWhenDue = (): void => {
+    this.#isPumpDue = false;
+    this.#pump();
+  };
 
   grant(bytes: number, throttledBytes: number): void {
     this.#credit.grant(bytes);
@@ -137,17 +149,23 @@ export class BatchSender implements Throttled {
 
   /** Sends buffered data and starts new reads, as far as credit, the stream and scheduling allow. */
   #pump(): void {
-    this.#flush();
+    let hasSent = this.#flush();
     while (!this.sendGate.isBlocked && this.#reads + this.#unsent.length < MAX_READS) {
-      const [first, second] = this.#isLaggingTurn ? [this.#lagging, this.#inSync] : [this.#inSync, this.#lagging];
-      if (!this.#serve(first) && !this.#serve(second)) return;
+      const first = this.#isLaggingTurn ? this.#lagging : this.#inSync;
+      const second = this.#isLaggingTurn ? this.#inSync : this.#lagging;
+      if (!this.#serve(first) && !this.#serve(second)) break;
+      if (this.#flush()) hasSent = true;
     }
+    if (hasSent) this.onSent?.();
   }
 
-  #queue(served: ServedPartition): void {
+  /** Returns the queue that it has chosen. */
+  #queue(served: ServedPartition): Fifo<ServedPartition> {
     served.state = 'ready';
     const isInSync = served.partition.leading?.isr.maximal.includes(this.followerId) === true;
-    (isInSync ? this.#inSync : this.#lagging).push(served);
+    const line = isInSync ? this.#inSync : this.#lagging;
+    line.push(served);
+    return line;
   }
 
   /** Returns false if the queue is empty or its first handle must wait. */
@@ -188,12 +206,17 @@ export class BatchSender implements Throttled {
     const { maxMessageBytes: maxBytes } = this.options;
     const credit = served.throttled ? this.#throttledCredit : this.#credit;
     served.state = 'reading';
-    this.#reads += 1;
-    if (isInTieredStorage(served)) this.#readingRemote.add(served);
     credit.reserve(maxBytes);
     // If the follower started at a batch that straddles the log start, that batch is sent first.
     const offset = Math.max(position, log.logStartOffset);
     const request = { offset, maxBytes, maxOffset, minOneBatch: true };
+    const cached = log.readCached?.(request);
+    if (cached !== undefined) {
+      if (!this.#take(served, credit, cached)) credit.release(maxBytes);
+      return;
+    }
+    this.#reads += 1;
+    if (isInTieredStorage(served)) this.#readingRemote.add(served);
     (this.options.hungDisks?.read(log, request) ?? log.read(request)).then(
       (result) => this.#hasRead(served, credit, () => this.#take(served, credit, result)),
       (caught: unknown) => this.#hasRead(served, credit, () => served.failed(caught)),
@@ -212,7 +235,7 @@ export class BatchSender implements Throttled {
 
   /** Returns true if the result was queued for sending. */
   #take(served: ServedPartition, credit: Credit, result: ReadResult): boolean {
-    const [stored, ...others] = result.batches;
+    const stored = result.batches[0];
     if (stored === undefined && served.position >= (served.log?.logStartOffset ?? 0)) {
       served.state = 'waiting';
       return false;
@@ -223,22 +246,26 @@ export class BatchSender implements Throttled {
       served.ended(replicaErrors.replicaNotReady(served.partition, 'its log start offset has changed'));
       return false;
     }
-    const batches = [first, ...others];
+    const batches = first === stored ? result.batches : [first, ...result.batches.slice(1)];
     let bytes = 0;
     for (const batch of batches) bytes += batch.length;
     this.#unsent.push({ served, credit, result: { batches, nextOffset: result.nextOffset }, bytes });
     return true;
   }
 
-  #flush(): void {
+  /** Returns whether it has sent anything. */
+  #flush(): boolean {
+    let hasSent = false;
     for (let next = this.#unsent.peek(); next !== undefined; next = this.#unsent.peek()) {
       if (next.served.state === 'reading') {
-        if (this.sendGate.isBlocked) return;
+        if (this.sendGate.isBlocked) break;
         this.#deliver(next);
+        hasSent = true;
       }
       next.credit.release(this.options.maxMessageBytes);
       this.#unsent.shift();
     }
+    return hasSent;
   }
 
   #deliver({ served, credit, result, bytes }: Unsent): void {
@@ -252,15 +279,10 @@ export class BatchSender implements Throttled {
     served.state = 'waiting';
     served.isMarked = false;
     const { handle } = served;
-    const batches = concatBatches(result.batches);
+    const batches = joinBatches(result.batches);
     const mark = markToProto(0, served.mark);
     this.sendGate.send(response({ $case: 'batches', batches: { handle, batches, mark, expiredRequestsEndOffset } }));
     // Requeue at the back for fairness.
     if (served.position < served.partition.logEndOffset) this.#queue(served);
   }
-}
-
-function concatBatches(batches: readonly Buffer[]): Buffer {
-  const [only] = batches;
-  return batches.length === 1 && only !== undefined ? only : Buffer.concat(batches);
 }

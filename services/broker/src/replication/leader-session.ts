@@ -54,7 +54,7 @@ export class LeaderSession implements ServedPartitionEvents {
     send: Send,
   ) {
     this.#outlet = new SendGate(send);
-    this.#batches = new BatchSender(options, follower.brokerId, this.#outlet);
+    this.#batches = new BatchSender(options, follower.brokerId, this.#outlet, () => this.#marks.onBatchesSent());
     this.#marks = new WatermarkSender(this.#outlet, options);
     this.#probes = new ProbeSender(this.#outlet);
   }

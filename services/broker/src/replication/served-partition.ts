@@ -32,6 +32,8 @@ export class ServedPartition implements FollowSink {
   position: number;
   /** An update of the leader's offsets is waiting to be sent. */
   isMarked = false;
+  /** The log start offset at the last change of the leader's offsets. */
+  markedLogStartOffset: number;
 
   constructor(
     readonly handle: number,
@@ -41,6 +43,7 @@ export class ServedPartition implements FollowSink {
     private readonly session: ServedPartitionEvents,
   ) {
     this.position = follow.logEndOffset;
+    this.markedLogStartOffset = partition.logStartOffset;
   }
 
   get mark(): LeaderMark {

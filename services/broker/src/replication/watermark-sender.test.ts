@@ -27,3 +27,45 @@ test.each([
     expect(sent).toEqual(all);
   },
 );
+
+describe('after a first mark', () => {
+  async function start() {
+    const timers = new VirtualTime();
+    const sent: unknown[] = [];
+    const gate = new SendGate(
+      ({ part }) => sent.push(part?.$case === 'marks' && part.marks.partitions[0]?.highWatermark) > 0,
+    );
+    const sender = new WatermarkSender(gate, { timers, markIntervalMs: 250 });
+    const mark = { highWatermark: 0, logStartOffset: 0, logEndOffset: 99 };
+    const served = { handle: 1, state: 'waiting', mark, markedLogStartOffset: 0 };
+    const commit = async () => {
+      mark.highWatermark += 1;
+      sender.moved(served as unknown as ServedPartition);
+    };
+    await commit();
+    return { timers, sent, sender, mark, commit };
+  }
+
+  test('marks wait for batches while those keep coming, and go alone once they stop', async () => {
+    const { timers, sent, sender, commit } = await start();
+    for (let round = 0; round < 5; round++) {
+      await commit();
+      sender.onBatchesSent();
+      timers.advance(200);
+      expect(sent).toHaveLength(1 + round);
+      sender.onBatchesSent();
+      expect(sent).toHaveLength(2 + round);
+    }
+    await commit();
+    timers.advance(250);
+    expect(sent).toEqual([1, 2, 3, 4, 5, 6, 7]);
+  });
+
+  test('a new log start offset does not wait', async () => {
+    const { sent, mark, commit } = await start();
+    await commit();
+    mark.logStartOffset = 1;
+    await commit();
+    expect(sent).toEqual([1, 3]);
+  });
+});

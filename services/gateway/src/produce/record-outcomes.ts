@@ -44,6 +44,7 @@ export class RecordOutcomes {
 
   /** Reports that the record at `index` was appended at `position` within its batch. */
   appended(index: number, partition: number, result: AppendResult, position: number): void {
+    if (this.#hasResponded) return this.#settle();
     const known = this.#parts.get(partition);
     const first = known?.recordIndexes[0] ?? this.#count;
     if (known === undefined || index < first) {
@@ -62,7 +63,7 @@ export class RecordOutcomes {
   }
 
   failed(index: number, error: BarnabasError): void {
-    this.#fail(index, error);
+    if (!this.#hasResponded) this.#fail(index, error);
     this.#settle();
   }
 

@@ -15,6 +15,9 @@ const NO_LABELS: Labels = {};
 export class Series<T> {
   readonly #byKey = new Map<string, T>();
   readonly #names: readonly string[];
+  /** The latest update of a metric with one label. The batches of a request usually have the same topic. */
+  #lastValue: Labels[string] | undefined;
+  #last: T | undefined;
 
   constructor(
     private readonly metric: MetricOptions,
@@ -29,6 +32,17 @@ export class Series<T> {
   }
 
   of(labels: Labels): T {
+    const names = this.#names;
+    if (names.length > 1) return this.#find(labels);
+    const value = names.length === 0 ? undefined : labels[names[0] as string];
+    if (this.#last === undefined || value !== this.#lastValue) {
+      this.#last = this.#find(labels);
+      this.#lastValue = value;
+    }
+    return this.#last;
+  }
+
+  #find(labels: Labels): T {
     return this.#byKey.get(this.#keyOf(labels)) ?? this.#add(labels);
   }
 

@@ -40,6 +40,8 @@ export interface DirectReceiver {
 const BETWEEN_MESSAGES = 0;
 /** A direct write counts as sent at once, so larger backlogs go through grpc-js, which applies backpressure. */
 const MAX_UNSENT_BYTES = 256 * 1024;
+/** Up to this size, copying a message behind its prefix costs less than a second write. */
+const MAX_COPIED_BYTES = 32 * 1024;
 
 export class ClientShortcut {
   readonly #resolving: ResolvingCall;
@@ -81,12 +83,20 @@ export class ClientShortcut {
       this.call.writableLength === 0 && this.#attempt.nextMessageToSend === this.#resolving.child.getNextBufferIndex();
     if (!isNext || !http2Stream.writable || http2Stream.writableLength + message.length > MAX_UNSENT_BYTES)
       return false;
-    const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
+    const isCopied = message.length <= MAX_COPIED_BYTES;
+    const frame = Buffer.allocUnsafe(PREFIX_BYTES + (isCopied ? message.length : 0));
     frame[0] = 0;
     frame.writeUInt32BE(message.length, 1);
-    frame.set(message, PREFIX_BYTES);
     // A failed write destroys the stream, which ends the call.
-    http2Stream.write(frame);
+    if (isCopied) {
+      frame.set(message, PREFIX_BYTES);
+      http2Stream.write(frame);
+    } else {
+      http2Stream.cork();
+      http2Stream.write(frame);
+      http2Stream.write(message);
+      http2Stream.uncork();
+    }
     return true;
   }
 }

@@ -188,6 +188,8 @@ export interface AppendableLog extends LogStatus {
 /** For consumers, followers and offset lookups. */
 export interface ReadableLog extends LogStatus {
   read(request: ReadRequest): Promise<ReadResult>;
+  /** The result of `read` if it is available from memory at once, as it usually is for a reader that has caught up. */
+  readCached?(request: ReadRequest): ReadResult | undefined;
   /** Reads the records of one key. Rejects with INVALID_REQUEST unless the topic has key.index.enable. */
   readKey(request: KeyReadRequest): Promise<KeyReadResult>;
   /** The first record at or after the timestamp, below maxOffset; undefined when there is none. */

@@ -31,39 +31,35 @@ import type { LeaderAppendOptions, TransactionalProducer } from '../api/partitio
 import type { StoredBatch } from '../storage/stored-batches.js';
 
 const SLAB_BYTES = 64 * 1024;
-/** The tail cache keeps larger batches for a shorter time, and counts the whole buffer that they are in. */
-export const MAX_SHARED_BYTES = 8 * 1024;
+/** Larger batches are not copied if the log may keep their buffer. */
+const MAX_SHARED_BYTES = 8 * 1024;
+/** Larger copies get a buffer of their own. */
+const MAX_SLAB_SHARE_BYTES = 14 * 1024;
+
+let slab = Buffer.alloc(0);
+let slabUsed = 0;
 
 /**
- * Memory for the log's own copies of batches. A cached batch must not keep a whole received message alive, but a buffer
- * of its own costs more than the rest of a small append. So small batches share slabs.
- *
- * A slab lives as long as any of its batches. That wastes little, because the tail cache drops small batches in the
- * order in which they were copied. Followers drop theirs sooner than leaders, so each has its own BatchMemory.
+ * Memory for a copy of batches. A batch must not keep a whole received message alive, but a buffer of its own costs more
+ * than the rest of a small append. So small batches share slabs, and a slab lives as long as any of its batches.
  */
-class BatchMemory {
-  #slab = Buffer.alloc(0);
-  #used = 0;
-
-  copyOf(batches: Buffer): Buffer {
-    const copy = this.#allocate(batches.length);
-    copy.set(batches);
-    return copy;
+export function shortLivedBuffer(bytes: number): Buffer {
+  if (bytes > MAX_SLAB_SHARE_BYTES) return Buffer.allocUnsafeSlow(bytes);
+  if (slabUsed + bytes > slab.length) {
+    slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
+    slabUsed = 0;
   }
-
-  #allocate(bytes: number): Buffer {
-    if (bytes > MAX_SHARED_BYTES) return Buffer.allocUnsafeSlow(bytes);
-    if (this.#used + bytes > this.#slab.length) {
-      this.#slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
-      this.#used = 0;
-    }
-    this.#used += bytes;
-    return this.#slab.subarray(this.#used - bytes, this.#used);
-  }
+  slabUsed += bytes;
+  return slab.subarray(slabUsed - bytes, slabUsed);
 }
 
-const leaderMemory = new BatchMemory();
-const followerMemory = new BatchMemory();
+/**
+ * Whether a batch that has just been planned is a small copy. The tail cache keeps other batches for a shorter time, and
+ * counts the whole buffer that they are in.
+ */
+export function isSmallCopy(batch: Buffer): boolean {
+  return batch.length <= MAX_SHARED_BYTES || (batch.length <= MAX_SLAB_SHARE_BYTES && batch.buffer === slab.buffer);
+}
 
 export type LeaderPlan =
   | { readonly kind: 'append'; readonly batches: readonly StoredBatch[]; readonly logAppendTime: number }
@@ -111,7 +107,7 @@ export function planLeaderAppend(
   if (options.condition !== undefined) checkCondition(options.condition, view());
   const logAppendTime = isAppendTime ? options.now : -1;
   // Re-encoded batches are in a new buffer that only this log references, so they need no copy either.
-  const stored = leaderBuffer(conforming, options.ownsBuffer === true || conforming !== batches);
+  const stored = storedBuffer(conforming, options.ownsBuffer === true || conforming !== batches);
   const assigned = assignOffsets(headers, stored, state.logEndOffset, options.leaderEpoch, logAppendTime);
   return { kind: 'append', batches: assigned, logAppendTime };
 }
@@ -129,13 +125,16 @@ function planMirrorAppend(
     if (baseOffset !== expected) throw unexpectedOffset('mirrored', baseOffset, expected);
     expected = lastOffset + 1;
   }
-  const stored = leaderBuffer(batches, ownsBuffer || batches !== given);
+  const stored = storedBuffer(batches, ownsBuffer || batches !== given);
   return { kind: 'append', batches: assignOffsets(headers, stored, logEndOffset, leaderEpoch, -1), logAppendTime: -1 };
 }
 
-/** Small batches are always copied: they stay in the cache for long, and would keep a much larger buffer alive. */
-function leaderBuffer(batches: Buffer, isOwned: boolean): Buffer {
-  return isOwned && batches.length > MAX_SHARED_BYTES ? batches : leaderMemory.copyOf(batches);
+/** Small batches are always copied: on a slow disk, they would keep a much larger buffer alive. */
+function storedBuffer(batches: Buffer, isOwned: boolean): Buffer {
+  if (isOwned && batches.length > MAX_SHARED_BYTES) return batches;
+  const copy = shortLivedBuffer(batches.length);
+  copy.set(batches);
+  return copy;
 }
 
 function unexpectedOffset(kind: string, baseOffset: number, logEndOffset: number): BarnabasError {
@@ -163,7 +162,7 @@ export function planFollowerAppend(state: LogState, batches: Buffer, ownsBuffer:
     latestEpoch = header.partitionLeaderEpoch;
     expected = header.lastOffset + 1;
   }
-  return slicesOf(ownsBuffer ? batches : followerMemory.copyOf(batches), headers);
+  return slicesOf(storedBuffer(batches, ownsBuffer), headers);
 }
 
 function readAll(batches: Buffer, maxBatchBytes: number | undefined): BatchHeader[] {
@@ -379,7 +378,7 @@ function assignOffsets(
   });
   const slices = slicesOf(stored, final);
   if (slices.length === 1 || stored.length <= MAX_SHARED_BYTES) return slices;
-  return slices.map(({ header, bytes }) => ({ header, bytes: leaderBuffer(bytes, true) }));
+  return slices.map(({ header, bytes }) => ({ header, bytes: storedBuffer(bytes, true) }));
 }
 
 function patchedHeader(

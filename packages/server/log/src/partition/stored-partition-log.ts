@@ -390,6 +390,10 @@ export class StoredPartitionLog implements PartitionLog, LogParts {
     return this.reader.read(request);
   }
 
+  readCached(request: ReadRequest): ReadResult | undefined {
+    return this.reader.readCached(request);
+  }
+
   offsetForTimestamp(
     timestamp: number,
     options: { readonly maxOffset: number },

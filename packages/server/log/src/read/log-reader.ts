@@ -105,19 +105,24 @@ export class LogReader {
   }
 
   read(request: ReadRequest): Promise<ReadResult> {
-    const cached = this.#readCached(request);
+    const cached = this.readCached(request);
     return cached === undefined ? this.#read(request) : Promise.resolve(cached);
   }
 
   /** The usual read of a consumer or follower that has caught up. Returns undefined for any other. */
-  #readCached(request: ReadRequest): ReadResult | undefined {
+  readCached(request: ReadRequest): ReadResult | undefined {
     const { health, tail, state } = this.options;
     const { offset, maxOffset, committedOnly } = request;
-    if (committedOnly === true || health.offline !== undefined || health.isClosed) return undefined;
-    const { logStartOffset, logEndOffset } = state();
+    if (health.offline !== undefined || health.isClosed) return undefined;
+    const { logStartOffset, logEndOffset, transactions } = state();
     if (offset < logStartOffset || offset >= maxOffset || maxOffset > logEndOffset) return undefined;
+    if (committedOnly === true) {
+      const { known, onDisk } = transactions.abortedIn(offset, maxOffset);
+      if (known.length + onDisk.length > 0) return undefined;
+    }
     const cached = tail.read(request);
-    return cached && this.#counted(cached, 'cache');
+    if (cached === undefined || (committedOnly === true && hasAdjacentGaps(cached.batches))) return undefined;
+    return this.#counted(cached, 'cache');
   }
 
   async #read(request: ReadRequest): Promise<ReadResult> {

@@ -7,18 +7,20 @@
  *
  * Large batches that are on disk have a lower limit. They are already in the operating system's page cache, and they
  * arrive so fast that buffers retained any longer outlive V8's young generation. V8 then runs a full collection after
- * every 64 MiB, which costs a fifth of a broker's CPU time.
+ * every 64 MiB, which costs a fifth of a broker's CPU time. Small batches move to reusable chunks once they are on disk,
+ * and a read copies them out again.
  *
  * Invariants: a log's cached batches, if any, are contiguous and end at its log end offset, and `bytes` is the memory
- * that they keep alive: their objects, the bytes of small batches (BatchMemory), and the whole buffers of large ones.
+ * that they keep alive: their objects, the bytes of small batches, and the whole buffers of large ones.
  */
 import { assert, firstNotBefore, ShrinkableMemory } from '@barnabas/common';
 import type { MemoryBudget } from '@barnabas/common';
 import type { ReadRequest, ReadResult } from '../api/partition-log.js';
-import { MAX_SHARED_BYTES } from '../append/append-plan.js';
+import { isSmallCopy, shortLivedBuffer } from '../append/append-plan.js';
 import type { StoredBatch } from '../storage/stored-batches.js';
+import { CacheChunks } from './cache-chunks.js';
+import type { Chunk } from './cache-chunks.js';
 
-const LARGE_BATCH_BYTES = MAX_SHARED_BYTES;
 /** The heap memory of a CachedBatch and its Buffer. */
 export const BATCH_OVERHEAD_BYTES = 200;
 const MAX_LARGE_BYTES = 4 * 1024 * 1024;
@@ -33,7 +35,11 @@ interface Backing {
 interface CachedBatch {
   readonly baseOffset: number;
   readonly endOffset: number;
-  readonly bytes: Buffer;
+  /** The batch itself, or its chunk's bytes. */
+  bytes: Buffer;
+  chunk: Chunk | undefined;
+  /** The position in the chunk. */
+  at: number;
   readonly size: number;
   /** Undefined for a small batch. */
   readonly backing: Backing | undefined;
@@ -100,6 +106,7 @@ export class TailCache {
 class CacheSpace {
   readonly #small = new WrittenBatches();
   readonly #large = new WrittenBatches();
+  readonly #chunks = new CacheChunks();
   /** Advances by the size of a small batch, and by 1 for a large one. */
   #written = 0;
   #newestBacking: Backing | undefined;
@@ -116,7 +123,7 @@ class CacheSpace {
   /** Counts the memory of a new batch. */
   added(bytes: Buffer): Backing | undefined {
     this.bytes += BATCH_OVERHEAD_BYTES;
-    if (bytes.length <= LARGE_BATCH_BYTES) {
+    if (isSmallCopy(bytes)) {
       this.bytes += bytes.length;
       return undefined;
     }
@@ -133,10 +140,16 @@ class CacheSpace {
     batch.number = this.#written;
     this.#written += batch.backing === undefined ? batch.size : 1;
     this.#listOf(batch).add(batch);
+    if (batch.backing !== undefined) return;
+    const chunk = this.#chunks.add(batch.bytes);
+    batch.chunk = chunk;
+    batch.bytes = chunk.bytes;
+    batch.at = chunk.used - batch.size;
   }
 
   removed(batch: CachedBatch): void {
-    const { backing } = batch;
+    const { backing, chunk } = batch;
+    if (chunk !== undefined) this.#chunks.release(chunk);
     this.bytes -= BATCH_OVERHEAD_BYTES;
     if (backing === undefined) this.bytes -= batch.size;
     else if (--backing.batches === 0) {
@@ -153,19 +166,32 @@ class CacheSpace {
     this.memory.set(this.bytes);
   }
 
-  #listOf({ size }: CachedBatch): WrittenBatches {
-    return size > LARGE_BATCH_BYTES ? this.#large : this.#small;
+  #listOf({ backing }: CachedBatch): WrittenBatches {
+    return backing === undefined ? this.#small : this.#large;
   }
 
   #evictionCandidate(maxBytes: number): CachedBatch | undefined {
     const small = this.#small.oldest;
     const large = this.#large.oldest;
     if (this.#large.bytes > MAX_LARGE_BYTES) return large;
-    // A small batch keeps its slab alive, even if the others in it were dropped early together with a large batch.
+    // A small batch keeps its chunk alive, even if the others in it were dropped early together with a large batch.
     if (small !== undefined && this.#written - small.number > maxBytes) return small;
     if (this.bytes <= maxBytes) return undefined;
     return large === undefined || (small !== undefined && small.number < large.number) ? small : large;
   }
+}
+
+/** The copies are adjacent, so that a reader can send them without another copy. */
+function bytesOf(batches: readonly CachedBatch[]): Buffer[] {
+  let bytes = 0;
+  for (const { chunk, size } of batches) if (chunk !== undefined) bytes += size;
+  const copies = bytes === 0 ? undefined : shortLivedBuffer(bytes);
+  let end = 0;
+  return batches.map(({ bytes: source, chunk, at, size }) => {
+    if (chunk === undefined || copies === undefined) return source;
+    end += source.copy(copies, end, at, at + size);
+    return size === bytes ? copies : copies.subarray(end - size, end);
+  });
 }
 
 /** One log's part of the cache. */
@@ -198,6 +224,8 @@ export class LogTail {
       baseOffset,
       endOffset,
       bytes,
+      chunk: undefined,
+      at: 0,
       size,
       backing: this.space.added(bytes),
       tail: this,
@@ -225,18 +253,18 @@ export class LogTail {
   /** Returns undefined if the offset is not cached, in which case it is either on disk or does not exist. */
   read({ offset, maxBytes, maxOffset, minOneBatch }: ReadRequest): ReadResult | undefined {
     if (this.#startOffset === this.#endOffset || offset < this.#startOffset) return undefined;
-    const batches: Buffer[] = [];
+    const first = this.#indexOf(offset);
+    let end = first;
     let bytes = 0;
     let nextOffset = offset;
-    for (let index = this.#indexOf(offset); index < this.#batches.length; index++) {
-      const batch = this.#batches[index];
+    for (; end < this.#batches.length; end++) {
+      const batch = this.#batches[end];
       if (batch === undefined || batch.endOffset > maxOffset) break;
       bytes += batch.size;
-      if (bytes > maxBytes && !(minOneBatch && batches.length === 0)) break;
-      batches.push(batch.bytes);
+      if (bytes > maxBytes && !(minOneBatch && end === first)) break;
       nextOffset = batch.endOffset;
     }
-    return { batches, nextOffset };
+    return { batches: bytesOf(this.#batches.slice(first, end) as CachedBatch[]), nextOffset };
   }
 
   /** Drops the batches that end at or below the offset. */

@@ -105,6 +105,7 @@ export class LogTransactions {
 
   /** The exclusive upper bound for read_committed readers. */
   lastStableOffset(highWatermark: number): number {
+    if (this.#open.size === 0 && this.#decided.length === 0) return highWatermark;
     const [firstOpen = highWatermark] = this.#open.values();
     let stable = Math.min(highWatermark, firstOpen);
     for (const { firstOffset, lastOffset } of this.#decided) {
@@ -115,7 +116,7 @@ export class LogTransactions {
 
   /** Forgets the markers below the new high watermark, which are committed. */
   committed(highWatermark: number): void {
-    const [first] = this.#decided;
+    const first = this.#decided[0];
     if (first === undefined || first.lastOffset >= highWatermark) return;
     this.#decided = this.#decided.filter(({ lastOffset }) => lastOffset >= highWatermark);
   }

@@ -129,6 +129,7 @@ export class EntryReceipt implements Receipt {
     this.#release();
     if (outcome.kind === 'appended') this.#took();
     this.span?.end(outcome.kind === 'refused' ? outcome.error.errorName : undefined);
+    this.#count(outcome);
     this.call.add(this.#result(this.#partition, outcome, []));
     this.call.entryDone();
   }
@@ -137,8 +138,12 @@ export class EntryReceipt implements Receipt {
     this.#release();
     const failed = this.span && parts.find(({ outcome }) => outcome.kind === 'refused')?.outcome;
     this.span?.end(failed?.kind === 'refused' ? failed.error.errorName : undefined);
+    let isCounted = false;
     for (const { partition, outcome, recordIndexes } of parts) {
-      this.call.add(this.#result(partition, outcome, [...recordIndexes]));
+      // The entry is written once, however many partitions its records went to.
+      if (outcome.kind === 'refused' || !isCounted) this.#count(outcome);
+      isCounted ||= outcome.kind === 'appended';
+      this.call.add(this.#result(partition, outcome, recordIndexes as number[]));
     }
     this.call.entryDone();
   }
@@ -157,9 +162,13 @@ export class EntryReceipt implements Receipt {
     if (!this.#isKept) this.account.release(this.bytes);
   }
 
+  #count(outcome: WriteOutcome): void {
+    const error = outcome.kind === 'refused' ? outcome.error.errorName : undefined;
+    this.metrics.recordEntryResponse(this.#topic, error, this.bytes);
+  }
+
   #result(partition: number, outcome: WriteOutcome, recordIndexes: number[]): v1.ProduceResult {
     const error = outcome.kind === 'refused' ? outcome.error : undefined;
-    this.metrics.recordEntryResponse(this.#topic, error?.errorName, this.bytes);
     const place = outcome.kind === 'refused' ? NOWHERE : outcome;
     return {
       entry: this.index,

@@ -31,6 +31,7 @@ class Rig implements Writer {
   readonly receipts: Receipt[] = [];
   readonly budget = new WriteBudget({ totalBytes: 1_000_000, streamBytes: 1_000_000 });
   readonly warn = jest.fn();
+  readonly recordEntryResponse = jest.fn();
   readonly handler = new ProduceHandler({
     logger: { warn: this.warn },
     port: { writer: () => this },
@@ -38,7 +39,7 @@ class Rig implements Writer {
     budget: this.budget,
     clock: this.time,
     timers: this.time,
-    metrics: { recordEntryResponse() {}, recordRequestTime() {} },
+    metrics: { recordEntryResponse: this.recordEntryResponse, recordRequestTime() {} },
   });
 
   appendBatches(_entry: v1.ProduceEntry, _batches: Buffer, terms: WriteTerms, receipt: Receipt): void {
@@ -54,6 +55,20 @@ class Rig implements Writer {
     for (const entry of entries) this.receipts[entry]?.answer(APPENDED);
   }
 }
+
+test('an entry is counted once, however many partitions its records went to', async () => {
+  const rig = new Rig();
+  const response = rig.handler.produce(request([batchEntry(Buffer.alloc(100))]), { caller: CALLER, peer: 'local' });
+  const refused = { kind: 'refused', error: new BarnabasError('INVALID_RECORD', 'no key') } as const;
+  rig.receipts[0]?.respondToParts(
+    [APPENDED, refused, APPENDED].map((outcome, partition) => ({ partition, outcome, recordIndexes: [partition] })),
+  );
+  expect((await response).results).toHaveLength(3);
+  expect(rig.recordEntryResponse.mock.calls).toEqual([
+    ['orders', undefined, 100],
+    ['orders', 'INVALID_RECORD', 100],
+  ]);
+});
 
 describe('retaining the request buffer', () => {
   /** Batches as received: views of one message that has `around` bytes of other data. */

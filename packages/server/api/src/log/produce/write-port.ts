@@ -71,7 +71,7 @@ export type WriteOutcome =
 export interface WrittenPart {
   readonly partition: number;
   readonly outcome: WriteOutcome;
-  /** Indexes into the entry's records; empty for all of them. */
+  /** Indexes into the entry's records; empty for all of them. The response keeps the array, so do not change it. */
   readonly recordIndexes: readonly number[];
 }
 
