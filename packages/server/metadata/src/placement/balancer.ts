@@ -70,6 +70,8 @@ const MIN_RATE = 10 * 1024;
 const MAX_DISK = 0.85;
 /** A change with a smaller gain is not worth the cost of copying. */
 const MIN_GAIN = 1e-3;
+/** A partition with one replica has no neighborhood. It is offered to this many of the least loaded brokers first. */
+const SOLE_DESTINATIONS = 8;
 
 export function balance(partitions: readonly PartitionLoad[], options: BalanceOptions): Balance {
   const balancer = new Balancer(partitions, options);
@@ -107,6 +109,9 @@ class Balancer {
   readonly #means: readonly number[];
   readonly #capacities: ReadonlyMap<number, number>;
   readonly #changed = new Set<Draft>();
+  readonly #byBroker = new Map<number, Set<Draft>>();
+  /** The partitions with fewer than two replicas on the ring, which are near every broker. */
+  readonly #unbound: readonly Draft[];
   /** Replicas by topic and broker. */
   readonly #topicReplicaCounts = new Map<string, number>();
   readonly #minGain: number;
@@ -125,7 +130,9 @@ class Balancer {
     this.#capacities = new Map(brokers.map(({ id, diskBytes }) => [id, areKnown ? (diskBytes ?? 1) : 1]));
     this.#loads = new Map(brokers.map(({ id }) => [id, KINDS.map(() => 0)]));
     this.#drafts = partitions.map((partition) => ({ ...partition, current: partition.replicas }));
+    for (const { id } of brokers) this.#byBroker.set(id, new Set());
     for (const draft of this.#drafts) this.#place(draft, 1);
+    this.#unbound = this.#drafts.filter(({ replicas }) => replicas.filter((id) => this.#loads.has(id)).length < 2);
     const sum = (kind: number) => [...this.#loads.values()].reduce((total, load) => total + (load[kind] ?? 0), 0);
     const bytes = partitions.reduce((total, { sizeBytes, replicas }) => total + sizeBytes * replicas.length, 0);
     const isSeen = [
@@ -184,6 +191,8 @@ class Balancer {
   #place(draft: Draft, sign: 1 | -1): void {
     this.#count(draft, draft.current, sign);
     for (const id of draft.current) {
+      if (sign === 1) this.#byBroker.get(id)?.add(draft);
+      else this.#byBroker.get(id)?.delete(draft);
       const key = `${id}/${draft.topic}`;
       this.#topicReplicaCounts.set(key, (this.#topicReplicaCounts.get(key) ?? 0) + sign);
     }
@@ -208,10 +217,12 @@ class Balancer {
     const { kind, broker } = search;
     const isOverloaded = (this.#loads.get(broker)?.[kind] ?? 0) > (this.#means[kind] ?? 0);
     const changes: Change[] = [];
-    for (const draft of this.#drafts) {
-      if (draft.isBusy || (isOverloaded && !draft.current.includes(broker))) continue;
+    const loadOf = (id: number): number => this.#loads.get(id)?.[kind] ?? 0;
+    const emptiest = this.#ring.ids.toSorted((one, other) => loadOf(one) - loadOf(other)).slice(0, SOLE_DESTINATIONS);
+    for (const draft of isOverloaded ? (this.#byBroker.get(broker) ?? []) : this.#draftsNear(search)) {
+      if (draft.isBusy) continue;
       let best: Change | undefined;
-      for (const replicas of isOverloaded ? this.#movesFrom(draft, search) : this.#movesTo(draft, search)) {
+      for (const replicas of isOverloaded ? this.#movesFrom(draft, search, emptiest) : this.#movesTo(draft, search)) {
         const change = this.#isPermitted(draft, replicas) ? this.#change(draft, replicas) : undefined;
         if (change === undefined || change.gain <= this.#minGain) continue;
         if (best === undefined || rank(change) > rank(best)) best = change;
@@ -219,6 +230,14 @@ class Balancer {
       if (best !== undefined) changes.push(best);
     }
     return changes;
+  }
+
+  #draftsNear({ broker, level }: Search): Iterable<Draft> {
+    if (level === this.#ring.maxLevel) return this.#drafts;
+    const near = new Set(this.#unbound);
+    for (const id of [broker, ...this.#ring.neighborhood([broker], level)])
+      for (const draft of this.#byBroker.get(id) ?? []) near.add(draft);
+    return near;
   }
 
   #isPermitted(draft: Draft, replicas: readonly number[]): boolean {
@@ -229,10 +248,16 @@ class Balancer {
     return from !== undefined && to !== undefined && oneMove(draft, from, to);
   }
 
-  #movesFrom({ current }: Draft, { broker: from, level }: Search): readonly (readonly number[])[] {
+  #movesFrom(
+    { current }: Draft,
+    { broker: from, level }: Search,
+    emptiest: readonly number[],
+  ): readonly (readonly number[])[] {
     const led = current[0] === from ? current.slice(1).filter((id) => this.#loads.has(id)) : [];
     const staying = current.filter((id) => id !== from);
-    const others = this.#ring.neighborhood(staying, level).filter((to) => this.#mayMove(current, from, to));
+    const near =
+      staying.length === 0 && level < this.#ring.maxLevel ? emptiest : this.#ring.neighborhood(staying, level);
+    const others = near.filter((to) => this.#mayMove(current, from, to));
     return [...led.map((leader) => ledBy(current, leader)), ...others.map((to) => replaceReplica(current, from, to))];
   }
 
