@@ -221,6 +221,7 @@ const extended = {
   ...whole('kafka-faults'),
   bench: { run: 'suite bench --smoke' },
   hosts: { run: 'suite hosts' },
+  'sim-large': { run: 'suite sim --scenario large --seeds 3' },
   'go-releases': { run: 'suite libraries oldest-go,newest-go' },
   // The Jest tiers without the patches of module loading, which rely on internals of Jest and Node.js.
   'unpatched-unit': { run: 'TEST_PATCHES=off npm test' },

@@ -55,7 +55,7 @@ function program(): Command {
 
 function selectScenarios(options: Options): readonly Scenario[] {
   const { scenario, plant: bug } = options;
-  const byName = SCENARIOS.filter(({ name }) => scenario === undefined || name === scenario);
+  const byName = SCENARIOS.filter(({ name, isSlow }) => (scenario === undefined ? isSlow !== true : name === scenario));
   if (bug === undefined) return byName;
   const withBug = byName.filter(({ bugs }) => bugs.some(({ name }) => name === bug));
   if (withBug.length === 0) throw new InvalidArgumentError(`Unknown injected bug "${bug}". --help lists them.`);

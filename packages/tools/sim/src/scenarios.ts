@@ -7,7 +7,7 @@ import { cleanupScenario } from './cleanup/scenario.js';
 import { clusterScenario } from './cluster/scenario.js';
 import { gatewaysScenario } from './gateways/scenario.js';
 import { groupsScenario } from './groups/scenario.js';
-import { healingScenario } from './healing/scenario.js';
+import { healingScenario, largeScenario } from './healing/scenario.js';
 import type { Scenario } from './kernel/report.js';
 import { mirrorsScenario } from './mirrors/scenario.js';
 import { queuesScenario } from './queues/scenario.js';
@@ -32,4 +32,5 @@ export const SCENARIOS: readonly Scenario[] = [
   mirrorsScenario,
   applicationsScenario,
   callsScenario,
+  largeScenario,
 ];

@@ -56,6 +56,10 @@ export type RunRequirement = ClusterFault | TopicRequirement | 'acksOne' | 'long
 export interface ClusterPlan {
   readonly controllers: number;
   readonly brokers: number;
+  /** The brokers are assigned to the racks in turn. Default: 2. */
+  readonly racks?: number;
+  /** The first topic is created only once this many brokers have registered. Default: 0. */
+  readonly minBrokers?: number;
   readonly producers: number;
   /** Whether all producers use acks=1. Otherwise only a few do. */
   readonly isAcksOne: boolean;

@@ -1,4 +1,4 @@
-/** A cluster for self-healing: six brokers, a short delay, and faults that leave quiet times in between. */
+/** Clusters for self-healing, with a short delay and faults that leave quiet times in between. */
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, RunRequirement } from '../cluster/plan.js';
 import type { Rng } from '../kernel/rng.js';
@@ -25,4 +25,11 @@ export function planHealing(rng: Rng, needs: readonly RunRequirement[]): Cluster
       'barnabas.healing.throttled.rate': BYTES_PER_SECOND,
     },
   };
+}
+
+/** Thirty brokers in three racks, of which one joins later. Each broker has about six replicas. */
+export function planLargeCluster(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
+  const plan = planHealing(rng, needs);
+  const topics = plan.topics.map((topic) => ({ ...topic, partitions: 60 }));
+  return { ...plan, brokers: 30, racks: 3, minBrokers: 29, topics };
 }

@@ -13,7 +13,8 @@ import type { RunOptions, Scenario } from '../kernel/report.js';
 import { HealingChecks } from './checks.js';
 import { HealthChecks } from './health-checks.js';
 import { BrokerEvents } from './broker-events.js';
-import { DELAY_MS, planHealing, TOPIC } from './plan.js';
+import { DELAY_MS, planHealing, planLargeCluster, TOPIC } from './plan.js';
+import { PlacementChecks } from './placement-checks.js';
 import { HEALING_BUGS } from './injected-bugs.js';
 
 export const healingScenario: Scenario = {
@@ -32,6 +33,16 @@ export const healingScenario: Scenario = {
   run: (options: RunOptions) => run('healing', options, () => new HealingRun(options)),
 };
 
+/** The same run with 30 brokers in three racks, and the checks of placement-checks.ts. */
+export const largeScenario: Scenario = {
+  name: 'large',
+  events: 60_000,
+  isSlow: true,
+  bugs: [],
+  minCounts: { 'moves: gone': 40, 'moves: fill': 40, 'placements checked': 20 },
+  run: (options: RunOptions) => run('large', options, () => new LargeRun(options)),
+};
+
 class HealingRun implements ScenarioRun {
   readonly sim: Cluster;
   readonly #run: ClusterRun;
@@ -39,9 +50,9 @@ class HealingRun implements ScenarioRun {
   readonly #brokerEvents: BrokerEvents;
   #hasConverged = false;
 
-  constructor(options: RunOptions) {
+  constructor(options: RunOptions, planOf = planHealing) {
     const bug = HEALING_BUGS.find(({ name }) => name === options.bug) ?? NO_CLUSTER_BUG;
-    this.#run = new ClusterRun(options, bug, planHealing);
+    this.#run = new ClusterRun(options, bug, planOf);
     this.sim = this.#run.sim;
     this.#checks = new HealingChecks(this.sim);
     this.#brokerEvents = new BrokerEvents(this.sim, this.#run.admin);
@@ -105,5 +116,14 @@ class HealingRun implements ScenarioRun {
       // The mean is 4 or 4.8.
       ...(count(added.id) < Math.min(2, movable.length - 2) ? [`${added.name} has ${count(added.id)} replicas`] : []),
     ];
+  }
+}
+
+class LargeRun extends HealingRun {
+  readonly eventScale = 5;
+
+  constructor(options: RunOptions) {
+    super(options, planLargeCluster);
+    new PlacementChecks(this.sim);
   }
 }

@@ -41,6 +41,8 @@ export interface Scenario {
   }[];
   /** The injected bugs that are run in a directed scenario, a fixed sequence of steps, instead of under random faults. */
   readonly directed?: readonly string[];
+  /** The scenario is so slow that it runs only if it is named. */
+  readonly isSlow?: boolean;
   /** The minimum counts of events across forty runs. Runs in which nothing happens prove nothing. */
   readonly minCounts: Readonly<Record<string, number>>;
   run(options: RunOptions): Promise<RunReport>;

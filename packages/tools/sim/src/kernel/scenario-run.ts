@@ -12,6 +12,8 @@ const HEALING_EVENTS = 50_000;
 /** One run of a scenario. */
 export interface ScenarioRun {
   readonly sim: Simulation;
+  /** How many times more events than a small cluster the run needs for the same virtual time. Default: 1. */
+  readonly eventScale?: number;
   /** Drives the whole run. Events occur only while it waits for them. */
   act(events: Events): Promise<void>;
   /** Runs all checks. Called after every event. */
@@ -33,7 +35,7 @@ export class Events {
   async until(what: string, condition: () => boolean, describePending: () => string): Promise<void> {
     const { scheduler } = this.scenarioRun.sim;
     const deadlineMs = scheduler.elapsedMs + HEALING_MS;
-    const last = scheduler.events + HEALING_EVENTS;
+    const last = scheduler.events + HEALING_EVENTS * (this.scenarioRun.eventScale ?? 1);
     while (!condition()) {
       if (scheduler.elapsedMs > deadlineMs || scheduler.events > last) {
         throw new Violation('progress', `not true within ${HEALING_MS} ms after all faults were healed: ${what}`, {

@@ -110,7 +110,8 @@ export class ClusterAdmin {
     const { scheduler, rng, plan } = this.env;
     scheduler.after(rng.between(20, 500), 'admin', () => {
       const missing = plan.topics.find(({ name }) => !this.#exists(name));
-      const work = missing === undefined ? Promise.resolve() : this.#create(missing);
+      const isEarly = (this.env.image?.brokers.size ?? 0) < (plan.minBrokers ?? 0) && !this.env.image?.topics.size;
+      const work = missing === undefined || isEarly ? Promise.resolve() : this.#create(missing);
       work
         .catch((error: unknown) => this.#onRejected('creation', error))
         .finally(() => this.#scheduleNextAction())

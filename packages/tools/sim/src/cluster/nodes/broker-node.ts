@@ -61,7 +61,12 @@ export class BrokerNode extends RoleNode {
     const { plan, bug } = this.env;
     const factory = bug.files?.(files, this.env) ?? files;
     return createBroker({
-      config: { ...plan.brokerConfig, ...this.machineConfig, 'node.id': this.id, 'broker.rack': `rack-${this.id % 2}` },
+      config: {
+        ...plan.brokerConfig,
+        ...this.machineConfig,
+        'node.id': this.id,
+        'broker.rack': `rack-${this.id % (plan.racks ?? 2)}`,
+      },
       environment,
       connector,
       metadataCopies: this.metadataCopies,
