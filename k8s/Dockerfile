@@ -10,10 +10,11 @@ COPY bin/ bin/
 COPY scripts/ scripts/
 COPY packages/ packages/
 COPY services/ services/
+COPY k8s/barnabas.sh /usr/local/bin/barnabas
 # The commit that `barnabas --version` reports.
 ARG SOURCE_COMMIT
 # The prepare script of package.json compiles the code. Without scripts/, the commands never try to compile it again.
-RUN npm ci --no-audit --no-fund && npm prune --omit=dev --ignore-scripts --no-audit --no-fund && rm -rf scripts packages/*/*/src services/*/src
+RUN npm ci --no-audit --no-fund && npm prune --omit=dev --ignore-scripts --no-audit --no-fund && node scripts/fill-code-cache.mjs sh /usr/local/bin/barnabas && rm -rf scripts packages/*/*/src services/*/src
 
 FROM ${NODE_IMAGE}
 ENV NODE_ENV=production

@@ -3,7 +3,7 @@
  * configuration, and the level that it was started with. A node without a broker uses the dynamic setting for all
  * brokers.
  */
-import { dynamicLogLevel } from '@barnabas/broker';
+import { dynamicLogLevel } from '@barnabas/metadata';
 import type { LogLevel } from '@barnabas/common/node';
 import type { MetadataSource } from '@barnabas/metadata';
 import type { NodeConfig } from './node-config.js';

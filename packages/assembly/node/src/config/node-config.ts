@@ -7,14 +7,14 @@
  */
 import os from 'node:os';
 import path from 'node:path';
-import { brokerConfig } from '@barnabas/broker';
+import { brokerConfig } from '@barnabas/broker/config';
 import type { BrokerConfig } from '@barnabas/broker';
 import { assignLayers, formatAddress } from '@barnabas/common/config';
 import type { Assignment, Assignments, ConfigLayer } from '@barnabas/common/config';
 import { isWildcardHost } from '@barnabas/common/hosts';
-import { controllerConfig } from '@barnabas/controller';
+import { controllerConfig } from '@barnabas/controller/config';
 import type { ControllerConfig } from '@barnabas/controller';
-import { gatewayConfig } from '@barnabas/gateway';
+import { gatewayConfig } from '@barnabas/gateway/config';
 import type { GatewayConfig } from '@barnabas/gateway';
 import type { Identity } from '../storage/data-directory.js';
 import { EDGES } from './edges.js';

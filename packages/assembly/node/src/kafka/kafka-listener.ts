@@ -14,7 +14,7 @@
 import { hostname } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isWildcardHost } from '@barnabas/common/hosts';
-import { gatewayConfig } from '@barnabas/gateway';
+import { gatewayConfig } from '@barnabas/gateway/config';
 import type { Gateway, GatewayConfig, GatewaySet } from '@barnabas/gateway';
 import type { KafkaListener, knownGateways } from '@barnabas/kafka';
 import { KAFKA_ENDPOINT } from '@barnabas/metadata';

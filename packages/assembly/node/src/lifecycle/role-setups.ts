@@ -1,17 +1,13 @@
 /** Gives each role of a node its listeners, and creates it from the parts that the roles share. */
-import { createBroker } from '@barnabas/broker';
 import { DestructionRule, present } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
 import type { Listener } from '@barnabas/common/config';
 import type { HttpTls, MetricsPage } from '@barnabas/common/node';
-import { createController, scrubProgressFile } from '@barnabas/controller';
 import type { MakeEdge } from '@barnabas/edge';
-import { createGateway } from '@barnabas/gateway';
 import type { Gateway } from '@barnabas/gateway';
 import type * as KafkaSource from '@barnabas/kafka-source';
 import type { MetadataSource } from '@barnabas/metadata';
 import type { Connector, Role, ServerEnvironment, ServiceRegistration } from '@barnabas/rpc';
-import { openLogDisks } from '@barnabas/log';
 import { checkDatabaseFiles } from '@barnabas/store';
 import type { MachineBrokers } from '../machine/brokers.js';
 import { readFirstUsers } from '../storage/initial-users.js';
@@ -23,6 +19,7 @@ import { interBrokerListener } from '../security/node-connectors.js';
 import type { NodeSecurity } from '../security/node-security.js';
 import { openRemoteStore } from '../storage/remote-store.js';
 import type { ListenerSetup, RoleRunner, RoleSetup } from './role-runner.js';
+import { roleCode } from '../process/role-code.js';
 import type { RoleName } from '../config/role-set.js';
 
 const INTERNAL_SERVICES = 'barnabas.internal.';
@@ -101,6 +98,7 @@ export function setupOf(name: RoleName, parts: NodeParts): RoleSetup {
 function controllerSetup(parts: NodeParts): RoleSetup {
   const { config, environment, controllers, encryption } = parts;
   const roleConfig = present(config.controller, 'the configuration of a controller');
+  const { createController, scrubProgressFile } = roleCode.controller();
   const self = [
     ...(roleConfig['controller.quorum.voters'] ?? []).filter((voter) => voter.id === roleConfig['node.id']),
     ...(roleConfig['controller.advertised.listeners'] ?? []),
@@ -129,6 +127,7 @@ function controllerSetup(parts: NodeParts): RoleSetup {
 function brokerSetup(parts: NodeParts): RoleSetup {
   const { config, environment, connector, controllers, encryption, onMetadata, kafka, made } = parts;
   const roleConfig = present(config.broker, 'the configuration of a broker');
+  const [{ createBroker }, { openLogDisks }] = [roleCode.broker(), roleCode.log()];
   const listenerName = config.node['inter.broker.listener.name'] ?? undefined;
   const remoteStore = () => {
     const objects = openRemoteStore(roleConfig, environment.logger);
@@ -179,6 +178,7 @@ function brokersSetup(brokers: MachineBrokers): RoleSetup {
 function gatewaySetup(parts: NodeParts): RoleSetup {
   const { config, environment, metricsPage, connector, controllers, onMetadata, made, brokers, edges } = parts;
   const roleConfig = present(config.gateway, 'the configuration of a gateway');
+  const { createGateway } = roleCode.gateway();
   const { 'gateway.listeners': listeners } = roleConfig;
   return {
     name: 'gateway',

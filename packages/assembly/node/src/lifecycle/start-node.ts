@@ -6,7 +6,7 @@
  * between co-located roles. Nothing is left running after a failed start or after stop().
  */
 import { hostname } from 'node:os';
-import { logDirectories } from '@barnabas/broker';
+import { logDirectories } from '@barnabas/broker/config';
 import { MemoryBudget, messageOf } from '@barnabas/common';
 import type { Logger, Metrics } from '@barnabas/common';
 import { formatAddress, isLoopback } from '@barnabas/common/config';
@@ -23,7 +23,6 @@ import {
 } from '@barnabas/common/node';
 import type { HttpServer, HttpServerOptions, MetricsPage } from '@barnabas/common/node';
 import type { EdgeDefinition, MakeEdge } from '@barnabas/edge';
-import { createGateway } from '@barnabas/gateway';
 import type { MetadataSource } from '@barnabas/metadata';
 import { ControllerClient, ControllerDirectory } from '@barnabas/metadata/follower';
 import { LocalNetwork, createConnector } from '@barnabas/rpc';
@@ -58,9 +57,11 @@ import {
 } from '../security/node-connectors.js';
 import { NodeSecurity } from '../security/node-security.js';
 import { releaseReservedSpace, reserveSpace } from '../storage/reserved-space.js';
+import { roleCode } from '../process/role-code.js';
 import { setupOf } from './role-setups.js';
 import type { CreatedRoles, NodeParts } from './role-setups.js';
 import { RoleRunner } from './role-runner.js';
+import { saveProgram } from '../process/program.js';
 import { optimizeEarly, optimizeExports } from '../process/runtime-tuning.js';
 import { ROLES } from '../config/role-set.js';
 import type { RoleName } from '../config/role-set.js';
@@ -136,6 +137,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   try {
     const node = await startRoles(options, roles, directory);
     if (options.isShortLived === true) return node;
+    void saveProgram();
     optimizeExports();
     optimizeEarly();
     return node;
@@ -277,7 +279,7 @@ async function startRoles(
         environment,
         security,
         innerGateway: (own) =>
-          createGateway({
+          roleCode.gateway().createGateway({
             config: own,
             environment,
             ...routing,

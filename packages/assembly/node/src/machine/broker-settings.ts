@@ -1,10 +1,10 @@
 /** Derives from a node's configuration which brokers it runs as child processes, and their settings. */
 import { readdirSync } from 'node:fs';
-import { brokerConfig, logDirectories } from '@barnabas/broker';
+import { brokerConfig, logDirectories } from '@barnabas/broker/config';
 import type { Assignments, ConfigLayer } from '@barnabas/common/config';
 import type { LogLevel } from '@barnabas/common/node';
 import { usableProcessors } from '@barnabas/common/system';
-import { gatewayConfig } from '@barnabas/gateway';
+import { gatewayConfig } from '@barnabas/gateway/config';
 import type { ServerEnvironment } from '@barnabas/rpc';
 import type { NodeConfig } from '../config/node-config.js';
 import { startBrokerProcess } from './broker-process.js';

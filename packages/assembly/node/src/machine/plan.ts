@@ -10,11 +10,11 @@
  * Existing brokers therefore keep their ids, ports and logs when more are added to the machine.
  */
 import path from 'node:path';
-import { brokerConfig, logDirectories } from '@barnabas/broker';
+import { brokerConfig, logDirectories } from '@barnabas/broker/config';
 import type { BrokerConfig } from '@barnabas/broker';
 import { formatAddress } from '@barnabas/common/config';
 import type { Address, Listener } from '@barnabas/common/config';
-import { gatewayConfig } from '@barnabas/gateway';
+import { gatewayConfig } from '@barnabas/gateway/config';
 import type { GatewayConfig } from '@barnabas/gateway';
 import { CliError, EXIT_USAGE } from '@barnabas/common/exit';
 

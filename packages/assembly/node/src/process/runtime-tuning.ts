@@ -40,6 +40,18 @@ const EARLY_OPTIMIZATION_FLAG = '--interrupt-budget=30000';
  */
 const EARLY_YOUNG_COLLECTION_FLAG = '--minor-gc-task-trigger=40';
 
+/** Node.js ships its own modules with bytecode, which V8 rejects once a flag has changed. */
+const PRELOADED = [
+  'node:http2',
+  'node:tls',
+  'node:crypto',
+  'node:dns',
+  'node:zlib',
+  'node:child_process',
+  'node:perf_hooks',
+  'node:worker_threads',
+];
+
 let isTuned = false;
 const retained: object[] = [];
 
@@ -63,6 +75,7 @@ export function optimizeEarly(): void {
 /** Applies the V8 settings. Call it at the start of a process, before it loads the rest of its code. */
 export function tuneV8(): void {
   isTuned = true;
+  for (const name of PRELOADED) require(name);
   setFlagsFromString(HEAP_GROWTH_FLAG);
   setFlagsFromString(NO_PRETENURING_FLAG);
   if (Number.parseInt(process.versions.node, 10) >= 24) setFlagsFromString(EARLY_YOUNG_COLLECTION_FLAG);

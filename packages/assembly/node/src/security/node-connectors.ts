@@ -1,5 +1,5 @@
 /** Connections to other nodes, with the TLS settings and credentials of this node's configuration. */
-import { brokerConfig } from '@barnabas/broker';
+import { brokerConfig } from '@barnabas/broker/config';
 import { noMetrics, silentLogger } from '@barnabas/common';
 import type { Logger } from '@barnabas/common';
 import { NODE_HEADERS, createConnector } from '@barnabas/rpc';

@@ -9,8 +9,8 @@ import { ConcurrencyLimit, toError, watchSecret } from '@barnabas/common';
 import type { Logger, StoredCopy, Timer, Timers } from '@barnabas/common';
 import { ConfigError } from '@barnabas/common/config';
 import { TextFileError, readTextFile } from '@barnabas/common/text';
-import { CHECKPOINTS, isDatabaseOfLog, offlineLogStores } from '@barnabas/log';
 import { EncryptedObjects, EncryptedStores, levelStoreFactory, MasterKeys } from '@barnabas/store';
+import { roleCode } from '../process/role-code.js';
 import type { ObjectStore, StoreFactory } from '@barnabas/store';
 
 const KEYS_SETTING = 'encryption.keys.location';
@@ -35,7 +35,7 @@ export interface KeysFlag {
 
 /** A factory for databases on local disks, encrypted or not. */
 export function storesWith(keysFile: string | null = null): StoreFactory {
-  return new EncryptedStores(offlineLogStores, readMasterKeys(keysFile));
+  return new EncryptedStores(roleCode.log().offlineLogStores, readMasterKeys(keysFile));
 }
 
 export interface RenewalParts {
@@ -168,7 +168,7 @@ export class NodeEncryption {
     const pause = (): Promise<void> => this.#pause(timers, PAUSE_MS);
     if (metadataLog !== undefined) await this.stores.renew(metadataLog, pause);
     // Spell the paths exactly as the logs do, because a store is identified by its location.
-    const checkpoints = [...this.#logStores.keys()].map((directory) => `${directory}/${CHECKPOINTS}`);
+    const checkpoints = [...this.#logStores.keys()].map((directory) => `${directory}/${roleCode.log().CHECKPOINTS}`);
     // After a change of the key during a run, the checkpoints say nothing about the logs.
     if (this.#renewals > 1 || !checkpoints.every((location) => this.stores.isRenewed(location))) {
       const key = this.#keys.current;
@@ -210,7 +210,7 @@ export class NodeEncryption {
   async #databases(): Promise<readonly { readonly location: string; readonly stores: EncryptedStores }[]> {
     const found = [...this.#logStores].map(async ([directory, stores]) =>
       (await stores.list(directory))
-        .filter(isDatabaseOfLog)
+        .filter(roleCode.log().isDatabaseOfLog)
         .map((name) => ({ location: `${directory}/${name}`, stores })),
     );
     return (await Promise.all(found)).flat();

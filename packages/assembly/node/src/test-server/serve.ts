@@ -51,7 +51,7 @@ const print = (message: object): void => void process.stdout.write(`${JSON.strin
 const announce = ({ bootstrap, dataDir }: RunningNode): void => print({ bootstrap, dataDir });
 
 /** Resolves with the exit status. `onStarted` runs before the first node is announced. */
-export async function serveTests(args: readonly string[], onStarted: () => void): Promise<number> {
+export async function serveTests(args: readonly string[], onStarted: () => Promise<void>): Promise<number> {
   try {
     const { 'data-dir': dataDir, port, set = [] } = parseArgs({ args: [...args], options: OPTIONS }).values;
     if (dataDir === undefined) throw new Error('The option --data-dir is required.');
@@ -68,7 +68,7 @@ export async function serveTests(args: readonly string[], onStarted: () => void)
     const layers = layersOf({ dataDir, set }, {});
     const externalKey = EXTERNAL_STATE_KEYS.find((key) => layers.some(({ values }) => key in values));
     try {
-      onStarted();
+      await onStarted();
       announce(first);
       await Promise.race([runCommands(commands, nodes, externalKey), nodes.failed]);
     } finally {

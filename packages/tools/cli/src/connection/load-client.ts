@@ -1,7 +1,7 @@
 /** Loads the client package. It is a separate module so that commands that need no client do not pay the load time. */
 import { BarnabasClient, lineLogger } from '@barnabas/client';
 import { noMetrics } from '@barnabas/common';
-import { systemClock, systemRandom, systemTimers } from '@barnabas/common/node';
+import { systemClock, systemRandom, systemTimers } from '@barnabas/common/system';
 import type { Environment } from '@barnabas/rpc';
 import type { Connect } from '../context/command-context.js';
 

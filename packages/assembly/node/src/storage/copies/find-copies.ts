@@ -5,7 +5,7 @@
 import path from 'node:path';
 import type { CopyKind, StoredCopy } from '@barnabas/common';
 import { readdir, stat } from '@barnabas/common/disk-io';
-import { CHECKPOINTS, isDatabaseOfLog, logCopyOf } from '@barnabas/log';
+import { roleCode } from '../../process/role-code.js';
 
 /** A log directory, a controller's metadata log, or the directory of the brokers' copies of the metadata. */
 export interface CopyPlace {
@@ -19,8 +19,6 @@ export type FoundCopy = Omit<StoredCopy, 'bytes'>;
 export const REMOVING = '.removing';
 
 const JOURNAL_COPIES = 'journal.damaged';
-/** Matches the whole name, because the name of a live log can start in the same way. */
-const CHECKPOINTS_COPY = new RegExp(`^${CHECKPOINTS}\\.damaged-\\d+$`);
 const LOG_REASONS = {
   'set-aside': 'records that were truncated from the log',
   damaged: 'a damaged log that was replaced from its leader',
@@ -57,7 +55,8 @@ export async function findCopies({ holds, directory }: CopyPlace): Promise<reado
 /** Lists the files that recovery has left inside intact databases. Reads the directory of every log. */
 export async function findFragments({ holds, directory }: CopyPlace): Promise<readonly FoundCopy[]> {
   if (holds === 'metadata-copies') return [];
-  const isIntact = (name: string): boolean => name === CHECKPOINTS || isDatabaseOfLog(name);
+  const isIntact = (name: string): boolean =>
+    name === roleCode.log().CHECKPOINTS || roleCode.log().isDatabaseOfLog(name);
   const names = holds === 'logs' ? (await namesIn(directory)).filter(isIntact) : [''];
   const found: FoundCopy[] = [];
   for (const database of names.map((name) => path.join(directory, name))) {
@@ -68,7 +67,10 @@ export async function findFragments({ holds, directory }: CopyPlace): Promise<re
 }
 
 function logCopy(location: string, name: string): readonly FoundCopy[] {
-  if (CHECKPOINTS_COPY.test(name)) return [copyAt(location, 'checkpoints', 'damaged checkpoints that were rebuilt')];
+  const { CHECKPOINTS, logCopyOf } = roleCode.log();
+  // Matches the whole name, because the name of a live log can start in the same way.
+  if (name.replace(/\.damaged-\d+$/, '/') === `${CHECKPOINTS}/`)
+    return [copyAt(location, 'checkpoints', 'damaged checkpoints that were rebuilt')];
   const copy = logCopyOf(name);
   if (copy === undefined) return [];
   const { kind, topic, partition, expiresAtMs } = copy;

@@ -1,0 +1,78 @@
+/** A process starts from cached compilation, and loads only the code of its roles. */
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { repository } from '../../support/node-process.js';
+
+const root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-code-')));
+const distOf = (file: string): string => path.join(repository, 'packages/assembly/node/dist', file);
+const node = (program: string, ...args: string[]): string =>
+  execFileSync(process.execPath, ['-e', program, ...args], { encoding: 'utf8', cwd: repository });
+
+afterAll(() => fs.rmSync(root, { recursive: true, force: true }));
+
+function write(name: string, text: string): void {
+  fs.mkdirSync(path.dirname(path.join(root, name)), { recursive: true });
+  fs.writeFileSync(path.join(root, name), text);
+}
+
+/** Returns the module's export, and the number of modules that came from bytecode. */
+function load(name: string): [string, number] {
+  const program = `
+    const [file, root, name] = process.argv.slice(1), vm = require('node:vm');
+    let cached = 0;
+    vm.Script = class extends vm.Script {
+      constructor(...args) { super(...args); if (this.cachedDataRejected === false) cached++; }
+    };
+    const loader = new (require(file).ModuleLoader)(root, root + '/cache/modules');
+    console.log(JSON.stringify([loader.load(root + '/' + name), cached]));
+    loader.save();`;
+  return JSON.parse(node(program, distOf('process/module-loader.js'), root, name));
+}
+
+test('a stack trace from cached code names the file, line and function', () => {
+  write(
+    'packages/trace.js',
+    `\nfunction fails() {\n  return new Error().stack.split('\\n')[1];\n}\nmodule.exports = fails();`,
+  );
+  const frame = `    at fails (${root}/packages/trace.js:3:10)`;
+  expect([load('packages/trace.js'), load('packages/trace.js')]).toEqual([
+    [frame, 0],
+    [frame, 1],
+  ]);
+});
+
+test('programs share a cache, which survives a copy of the files and follows a file that has moved', () => {
+  const files = { 'packages/a.js': `module.exports = require('./b');`, 'packages/b.js': `module.exports = 'b';` };
+  for (const [name, text] of Object.entries(files)) write(name, text);
+  write('packages/other.js', `module.exports = 'other';`);
+  load('packages/a.js');
+  load('packages/other.js');
+  for (const [name, text] of Object.entries(files)) write(name, text);
+  expect(load('packages/a.js')).toEqual(['b', 2]);
+  fs.rmSync(path.join(root, 'packages/b.js'));
+  write('packages/b/index.js', `module.exports = 'moved';`);
+  expect(load('packages/a.js')).toEqual(['moved', 1]);
+});
+
+test('a preloaded library sees every module that the program requires', () => {
+  write(
+    'node_modules/agent/index.js',
+    `const { prototype } = require('node:module'), { require: original } = prototype;
+     prototype.require = function (id) { if (id === './inner.js') console.log('seen'); return original.call(this, id); };`,
+  );
+  write('packages/outer.js', `require('./inner.js');`);
+  write('packages/inner.js', '');
+  const program = `const [file, root] = process.argv.slice(1);
+    require(root + '/node_modules/agent');
+    require(file).loadProgram('command', root + '/packages/outer.js');`;
+  expect(node(program, distOf('process/program.js'), root)).toBe('seen\n');
+});
+
+test('the code of a role is not loaded before the role starts', () => {
+  const loaded = node(`require('@barnabas/node'); console.log(Object.keys(require.cache).join('\\n'))`).split('\n');
+  const ofRoles = /(services\/\w+|server\/(log|raft)|libraries\/client)\/dist\/index\.js$/;
+  expect(loaded.length).toBeGreaterThan(100);
+  expect(loaded.filter((file) => ofRoles.test(file))).toEqual([]);
+});
