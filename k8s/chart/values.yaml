@@ -201,8 +201,12 @@ gateway:
   nodeSelector: {}
   tolerations: []
   spread: { host: ScheduleAnyway, zone: ScheduleAnyway }
+  # With broker.rackFromNodeLabel, gateways look up their zone too, and read from replicas in it.
+  readFromZone: true
   service:
     type: ClusterIP
+    # Sends clients to a gateway in their zone, if one is ready. Needs Kubernetes 1.31. Empty uses all gateways alike.
+    trafficDistribution: PreferClose
     annotations: {}
     appProtocol: ""      # Of the gRPC port, for a proxy that needs another value. Empty is grpc, or https with TLS.
   # An Ingress for gRPC clients outside Kubernetes (docs/proxies.md).
@@ -297,7 +301,7 @@ operator:
   nodeSelector: {}
   tolerations: []
 
-# Short-lived workloads: helm test, the rebalance and decommission jobs, and the container that looks up a broker's rack.
+# Short-lived workloads: helm test, the rebalance and decommission jobs, and the container that looks up a pod's rack.
 # They accept the scheduling keys above, and podLabels, podAnnotations, env, podSpec and containerSpec.
 jobs:
   resources:

@@ -1,4 +1,4 @@
-// Writes a label of this pod's machine to /run/barnabas/rack: the broker's rack. Fails where the label is missing, since
+// Writes a label of this pod's machine to /run/barnabas/rack: its rack. Fails where the label is missing, since
 // replicas would be spread wrongly without a word.
 const { readFileSync, writeFileSync } = require('node:fs');
 const { get } = require('node:https');
@@ -18,7 +18,7 @@ async function main() {
   const rack = metadata.labels?.[NODE_LABEL];
   if (!rack) throw new Error(`Kubernetes node ${NODE_NAME} has no label ${NODE_LABEL}. Add the label, or leave broker.rackFromNodeLabel empty.`);
   writeFileSync(OUT, rack);
-  console.log(`The rack of this broker is ${rack}`);
+  console.log(`The rack of this pod is ${rack}`);
 }
 
 main().catch((error) => {

@@ -202,6 +202,9 @@ barnabas.internal/secrets: {{ join "." . | quote }}
 {{- if eq .role "broker" -}}
 {{- $_ := set $own "barnabas.ready.timeout.ms" "2000000000" -}}
 {{- $_ := set $own "barnabas.shutdown.wait.ms" 50000 -}}
+{{- if include "barnabas.readsFromZone" .root -}}
+{{- $_ := set $own "replica.selector.class" "RackAwareReplicaSelector" -}}
+{{- end -}}
 {{- end -}}
 {{- if ge (int $values.broker.replicas) 3 -}}
 {{- $_ := set $own "min.insync.replicas" 2 -}}

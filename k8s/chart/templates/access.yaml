@@ -53,6 +53,21 @@ subjects:
   - kind: ServiceAccount
     name: {{ $name }}-broker
     namespace: {{ .Release.Namespace }}
+{{- if include "barnabas.readsFromZone" . }}
+  - kind: ServiceAccount
+    name: {{ include "barnabas.gatewayAccount" . }}
+    namespace: {{ .Release.Namespace }}
+{{- if eq (include "barnabas.serviceAccount" .) "default" }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ include "barnabas.gatewayAccount" . }}
+  labels:
+    {{- include "barnabas.labels" . | nindent 4 }}
+automountServiceAccountToken: false
+{{- end }}
+{{- end }}
 ---
 {{- end }}
 {{- if and .Values.tls.enabled .Values.tls.certManager.enabled }}

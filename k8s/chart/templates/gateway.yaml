@@ -29,6 +29,15 @@
     secretKeyRef: { name: {{ $secret | quote }}, key: client-secret, optional: true }
 {{- end }}
 {{- end -}}
+{{/* Whether gateways know their zone. Empty means no. */}}
+{{- define "barnabas.readsFromZone" -}}
+{{- if and (eq .Values.mode "cluster") .Values.broker.rackFromNodeLabel .Values.gateway.readFromZone }}yes{{ end -}}
+{{- end -}}
+{{/* The account with which gateways read their node. That permission is never given to the namespace's default account. */}}
+{{- define "barnabas.gatewayAccount" -}}
+{{- $shared := include "barnabas.serviceAccount" . -}}
+{{- ternary (printf "%s-gateway" (include "barnabas.name" .)) $shared (eq $shared "default") -}}
+{{- end -}}
 {{- if and (dig "sso" "enabled" false .Values.gateway) (ne .Values.mode "cluster") }}{{ fail "gateway.sso.enabled requires mode=cluster" }}{{ end }}
 {{- if eq .Values.mode "cluster" }}
 {{- $name := printf "%s-gateway" (include "barnabas.name" .) }}
@@ -56,6 +65,9 @@ spec:
   ipFamilyPolicy: {{ . }}
   {{- end }}
   type: {{ .Values.gateway.service.type }}
+  {{- if and .Values.gateway.service.trafficDistribution (semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version) }}
+  trafficDistribution: {{ .Values.gateway.service.trafficDistribution }}
+  {{- end }}
   selector:
     {{- $selector | nindent 4 }}
   ports:
@@ -125,14 +137,25 @@ spec:
   template:
     {{- $more := dict }}
     {{- $ports := list }}
+    {{- $mounts := list }}
+    {{- $volumes := list }}
     {{- if .Values.postgres.enabled }}
     {{- $ports = append $ports "- name: postgres\n  containerPort: 5432" }}
     {{- end }}
     {{- with .Values.gateway.keda.caSecret }}
     {{- $ports = append $ports "- name: keda\n  containerPort: 7601" }}
-    {{- $_ := set $more "volumeMounts" "- name: keda\n  mountPath: /etc/barnabas-keda\n  readOnly: true" }}
-    {{- $_ := set $more "volumes" (printf "- name: keda\n  secret:\n    secretName: %s\n    defaultMode: 0440" .) }}
+    {{- $mounts = append $mounts "- name: keda\n  mountPath: /etc/barnabas-keda\n  readOnly: true" }}
+    {{- $volumes = append $volumes (printf "- name: keda\n  secret:\n    secretName: %s\n    defaultMode: 0440" .) }}
     {{- end }}
+    {{- if include "barnabas.readsFromZone" . }}
+    {{- $mounts = append $mounts "- { name: rack, mountPath: /run/barnabas, readOnly: true }" }}
+    {{- $volumes = append $volumes (include "barnabas.rackVolumes" .) }}
+    {{- $_ := set $more "initContainers" (include "barnabas.rackContainer" .) }}
+    {{- $_ := set $more "serviceAccount" (include "barnabas.gatewayAccount" .) }}
+    {{- $_ := set $more "command" (toYaml (list "sh" "-ec" "export BARNABAS_BROKER_RACK=\"$(cat /run/barnabas/rack)\"; exec barnabas-gateway \"$@\"" "barnabas-gateway")) }}
+    {{- end }}
+    {{- $_ := set $more "volumeMounts" (join "\n" $mounts) }}
+    {{- $_ := set $more "volumes" (join "\n" $volumes) }}
     {{- with $ports }}
     {{- $_ := set $more "ports" (join "\n" .) }}
     {{- end }}

@@ -244,6 +244,7 @@ class Broker implements Role {
     this.#subscribe = new SubscribeService({
       router: this.#routing.router,
       metrics: new SubscribeMetrics(metrics, 'broker'),
+      rack: config['broker.rack'] ?? undefined,
       bufferBytes: config['barnabas.fetch.stream.buffer.bytes'],
       maxMessageBytes: config['fetch.max.bytes'],
       onFault: this.#fail,

@@ -63,10 +63,6 @@ export const brokerConfig = defineConfig(
 
     // Identity and addresses.
     'node.id': key(integer({ min: 0 }), { required: true, doc: 'The id of this broker, unique among brokers.' }),
-    'broker.rack': key(string({ minLength: 1 }), {
-      default: null,
-      doc: 'The rack or zone of this broker.',
-    }),
     'barnabas.machine': key(string({ minLength: 1 }), {
       default: null,
       doc: 'The machine that this broker runs on. Replicas of a partition are placed on different machines when possible. Default: the host name. If several containers may share a host, set it to the name of that host.',
@@ -136,7 +132,7 @@ export const brokerConfig = defineConfig(
       {
         default: null,
         doc:
-          'Selects the replica for consumers that set client.rack. With RackAwareReplicaSelector they read from a ' +
+          'Selects the replica for consumers that set client.rack, and for gateways that set broker.rack. With RackAwareReplicaSelector they read from a ' +
           'replica in their rack; otherwise they read from the leader.',
       },
     ),

@@ -249,6 +249,7 @@ class GatewayRole implements Gateway {
       streamBytes: config['barnabas.fetch.stream.buffer.bytes'],
       totalBytes: config['barnabas.fetch.buffer.bytes'],
     });
+    const rack = config['broker.rack'] ?? undefined;
     this.#fanOut = new FanOut(router, environment.memory, (fault) => this.#fail(fault));
     this.#logService = new GatewayLogService({
       produce: this.#produce,
@@ -258,6 +259,7 @@ class GatewayRole implements Gateway {
         metrics,
         buffers,
         fanOut: this.#fanOut,
+        rack,
         bufferBytes: config['barnabas.fetch.stream.buffer.bytes'],
         maxSubscriptions: config['barnabas.fetch.max.stream.subscriptions'],
         maxMessageBytes: config['fetch.max.bytes'],
@@ -270,6 +272,7 @@ class GatewayRole implements Gateway {
       metrics: new SubscribeMetrics(environment.metrics, 'gateway'),
       buffers,
       fanOut: this.#fanOut,
+      rack,
       bufferBytes: config['barnabas.fetch.stream.buffer.bytes'],
       maxMessageBytes: config['fetch.max.bytes'],
       onFault: (fault) => this.#fail(fault),

@@ -54,6 +54,13 @@ export interface ConnectionAge {
   readonly maxIdleMs?: number | undefined;
 }
 
+/** The traffic of a TCP connection. */
+export interface CountedConnection {
+  readonly bytesRead: number;
+  readonly bytesWritten: number;
+  readonly destroyed: boolean;
+}
+
 /** Limits of a connector, in addition to those of a call. */
 export interface ClientLimits extends Limits {
   /** Bytes that a server may send ahead of the reader, on a stream and on a connection. Default 4 MiB. */
@@ -73,6 +80,8 @@ export interface ClientLimits extends Limits {
    * handshake. Default: false.
    */
   readonly hasAlternative?: (address: string) => boolean;
+  /** Called with every new TCP connection, so that its traffic can be counted. */
+  readonly onConnected?: (address: string, connection: CountedConnection) => void;
   /**
    * The heartbeat interval to request on streams of the public API. A stream fails with NETWORK_EXCEPTION after three
    * intervals of silence. Default 10,000.
@@ -135,8 +144,12 @@ export function serverLimits(overrides: Partial<ServerLimits> = {}): ServerLimit
   return checkLimits({ ...SERVER_DEFAULTS, ...overrides });
 }
 
-export function clientLimits({ hasAlternative, ...overrides }: Partial<ClientLimits> = {}): ClientLimits {
-  return { ...checkLimits({ ...CLIENT_DEFAULTS, ...overrides }), ...(hasAlternative && { hasAlternative }) };
+export function clientLimits({ hasAlternative, onConnected, ...overrides }: Partial<ClientLimits> = {}): ClientLimits {
+  return {
+    ...checkLimits({ ...CLIENT_DEFAULTS, ...overrides }),
+    ...(hasAlternative && { hasAlternative }),
+    ...(onConnected && { onConnected }),
+  };
 }
 
 /** These streams send records after decompression, so one message can be much larger than a batch. */

@@ -33,6 +33,8 @@ export interface RoutedReadParts {
   readonly metrics: GatewayMetrics;
   readonly buffers: ReadBuffers;
   readonly fanOut: FanOut;
+  /** The gateway's rack, in which it prefers to read. */
+  readonly rack?: string | undefined;
   /** fetch.max.bytes. */
   readonly maxMessageBytes: number;
 }
@@ -113,7 +115,7 @@ export class RoutedReads implements PartitionReads {
         onData: (data, work) => this.#receive(subscription, data, work),
         onError: (error) => this.#end(subscription, error),
       },
-      limitsOf(request, maxMessageBytes),
+      limitsOf(request, maxMessageBytes, this.#parts.rack),
     );
     const subscription: Subscription = { id, topic: topic.name, topicId: topic.topicId, partition, source };
     this.#subscriptions.add(subscription);
@@ -213,7 +215,7 @@ export class RoutedReads implements PartitionReads {
   }
 }
 
-function limitsOf(request: v1.FetchSubscribe, maxMessageBytes: number): FetchLimits {
+function limitsOf(request: v1.FetchSubscribe, maxMessageBytes: number, rack = ''): FetchLimits {
   const { maxBytes, minBytes, maxWaitMs, isolationLevel, filter } = request;
   return {
     maxBytes: Math.min(maxBytes === 0 ? DEFAULT_MAX_BYTES : maxBytes, maxMessageBytes),
@@ -221,6 +223,7 @@ function limitsOf(request: v1.FetchSubscribe, maxMessageBytes: number): FetchLim
     maxWaitMs,
     isolationLevel,
     filter,
+    rack,
   };
 }
 

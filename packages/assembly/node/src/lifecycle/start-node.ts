@@ -57,6 +57,7 @@ import {
 } from '../security/node-connectors.js';
 import { NodeSecurity } from '../security/node-security.js';
 import { releaseReservedSpace, reserveSpace } from '../storage/reserved-space.js';
+import { RackTraffic } from '../process/rack-traffic.js';
 import { roleCode } from '../process/role-code.js';
 import { setupOf } from './role-setups.js';
 import type { CreatedRoles, NodeParts } from './role-setups.js';
@@ -207,6 +208,13 @@ async function startRoles(
     nodeName: nodeNameOf(config),
   });
   const { audit } = security;
+  const made: CreatedRoles = {};
+  const rackTraffic = new RackTraffic({
+    rack: (config.broker ?? config.gateway)?.['broker.rack'] ?? undefined,
+    brokers: () => made.metadata?.image.brokers,
+    metrics: ownMetrics,
+    timers: systemTimers,
+  });
   const connectors: Connector[] = [];
   const connectorTo = (listener: string, hasAlternative = false) => {
     const { tls, interceptors } = nodeCallOptions(security, listener);
@@ -216,7 +224,10 @@ async function startRoles(
       logger,
       tls,
       interceptors,
-      limits: { hasAlternative: () => hasAlternative },
+      limits: {
+        hasAlternative: () => hasAlternative,
+        onConnected: (address, socket) => rackTraffic.add(address, socket),
+      },
     });
     connectors.push(connector);
     return connector;
@@ -234,9 +245,9 @@ async function startRoles(
     await http?.close();
     await tracer?.close();
     for (const connector of connectors) connector.close();
+    rackTraffic.close();
     security.close();
   };
-  const made: CreatedRoles = {};
   const onMetadata = (source: MetadataSource): void => {
     // The broker is created before the gateway.
     if (made.metadata === undefined && config.broker !== undefined && brokers === undefined) {

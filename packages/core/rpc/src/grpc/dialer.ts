@@ -56,13 +56,14 @@ export class Dialer {
   readonly #name: string | undefined;
   readonly #connectTimeoutMs: number;
   readonly #system: DialerSystem;
+  readonly #onConnected: (socket: Socket) => void;
   readonly #attempts = new Set<Attempt>();
   #failedAtMs = -Infinity;
   #overdueMs: number;
 
   constructor(
     address: string,
-    limits: Pick<ClientLimits, 'connectTimeoutMs' | 'hasAlternative'>,
+    limits: Pick<ClientLimits, 'connectTimeoutMs' | 'hasAlternative' | 'onConnected'>,
     system: DialerSystem = SYSTEM,
   ) {
     const host = /^([^:/]+):\d+$/.exec(address)?.[1];
@@ -70,6 +71,7 @@ export class Dialer {
     this.#connectTimeoutMs = limits.connectTimeoutMs;
     this.#overdueMs = limits.hasAlternative?.(address) === true ? FIRST_HANDSHAKE_MS : Infinity;
     this.#system = system;
+    this.#onConnected = (socket) => limits.onConnected?.(address, socket);
   }
 
   async connect(address: TcpSocketConnectOpts): Promise<Socket> {
@@ -85,6 +87,7 @@ export class Dialer {
       const silence = this.#system.timers.after(Math.max(0, connectTimeoutMs - handshakeMs), () => {
         if (socket.bytesRead === 0) socket.destroy(new Error(`no response within ${connectTimeoutMs} ms`));
       });
+      this.#onConnected(socket);
       return socket.once('close', () => silence.cancel());
     } catch (error) {
       this.#failedAtMs = this.#system.nowMs();

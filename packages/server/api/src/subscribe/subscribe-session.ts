@@ -50,6 +50,8 @@ export interface SubscribeParts {
   readonly bufferBytes: number;
   /** Divides that memory among the streams. If absent, each stream gets `bufferBytes`. */
   readonly buffers?: ReadBuffers;
+  /** This node's rack. Records pass through the node, so it takes precedence over the client's. */
+  readonly rack?: string | undefined;
   /** If absent, streams share no fetches. */
   readonly fanOut?: FanOut;
   /** The maximum size of a message from a leader. A message always holds at least one batch. */
@@ -173,7 +175,7 @@ export class SubscribeSession {
       minBytes: 0,
       maxWaitMs: 0,
       isolationLevel,
-      rack: rackId,
+      rack: this.#parts.rack ?? rackId,
       filter: start.filter,
       onBehalfOf: this.#context.caller,
       memory: this.#context.memory,

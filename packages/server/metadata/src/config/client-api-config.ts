@@ -1,6 +1,6 @@
 /** The configuration that brokers and gateways share, as the two roles that serve clients. */
 import { DAY_MS, KiB, MiB } from '@barnabas/common';
-import { addresses, integer, key, long, quorumVoters } from '@barnabas/common/config';
+import { addresses, integer, key, long, quorumVoters, string } from '@barnabas/common/config';
 import type { ConfigKeys, ConfigRule, ValuesOf } from '@barnabas/common/config';
 
 /** These keys apply to every node that serves clients, because any of them can issue tokens. */
@@ -31,6 +31,10 @@ export function clientApiKeys(descriptions: RoleDescriptions) {
     'controller.quorum.bootstrap.servers': key(addresses(), {
       default: null,
       doc: 'Controllers to contact to discover a dynamic quorum (KIP-853). Either this or controller.quorum.voters is required.',
+    }),
+    'broker.rack': key(string({ minLength: 1 }), {
+      default: null,
+      doc: 'The rack or zone of this broker or gateway. If the brokers set replica.selector.class, the node serves its consumers from replicas in this rack.',
     }),
     'request.timeout.ms': key(integer({ min: 1 }), { default: 30_000, doc: descriptions['request.timeout.ms'] }),
     ...delegationTokenKeys,

@@ -57,6 +57,7 @@ barnabas_controller_under_replicated_internal_topics gauge Internal topics that 
 barnabas_copies{kind} gauge Copies of data outside the live logs, as "barnabas copies list" shows them.
 barnabas_copies_bytes{kind} gauge The disk space of the copies outside the live logs.
 barnabas_copies_to_review gauge Copies that may be the last one of their data, and wait for an operator.
+barnabas_cross_rack_bytes_total{peer_rack,direction} counter Bytes on the connections that this node opened to brokers in other racks. Sum it over all nodes for the traffic between zones, without that of clients.
 barnabas_data_set_aside_total{kind} counter Times that data was kept instead of destroyed because it may be the last copy.
 barnabas_disk_free_bytes{role,directory} gauge Bytes available to the node on the disk of a log directory (UsableBytes).
 barnabas_disk_hung{role,directory} gauge 1 while the disk of a directory has not responded for barnabas.disk.timeout.ms.
