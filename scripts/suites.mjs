@@ -119,6 +119,7 @@ export const suites = {
       program('conformance/performance-comparisons'),
     ],
     'bench:clients': ['throughput of the Go and Python libraries', program('conformance/throughput')],
+    'bench:scale': ['a million partitions, and a group of 5,000 members', program('bench/scale/main')],
     'bench:test-server': ['the start and reset of a test server', program('bench/test-server')],
     'bench:restarts': [
       'pauses during a rolling restart of all nodes, limited to 2 s',

@@ -220,6 +220,7 @@ const extended = {
   certificates: { run: 'suite certificates' },
   ...whole('kafka-faults'),
   bench: { run: 'suite bench --smoke' },
+  'bench:scale': { run: 'suite bench:scale' },
   hosts: { run: 'suite hosts' },
   'sim-large': { run: 'suite sim --scenario large --seeds 3' },
   'go-releases': { run: 'suite libraries oldest-go,newest-go' },
