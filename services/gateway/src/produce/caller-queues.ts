@@ -267,5 +267,5 @@ export function makeDue(queue: ProducerPartition<RecordBatch>, dispatcher: Produ
   const { open } = queue;
   if (open === undefined) return;
   open.isDue = true;
-  dispatcher.ready(queue.lane, open.deadlineMs);
+  dispatcher.ready(queue.lane, open.deadlineMs, true);
 }

@@ -41,10 +41,10 @@ afterEach(async () => {
   await harness.close();
 });
 
-function send(partition: number, onSettled: () => void = () => {}): void {
+function send(partition: number, onSettled: () => void = () => {}, isOpen = false): void {
   const queue = new ProducerPartition<TestBatch>({ topic: 't', partition, ids: undefined, retries: 0, onSplit() {} });
   queue.add(new TestBatch(onSettled));
-  dispatcher.ready(queue.lane, Infinity);
+  dispatcher.ready(queue.lane, Infinity, isOpen);
 }
 
 /** Runs turns, and returns the number of records in each partition. */
@@ -69,6 +69,16 @@ test('sends a batch that a response has released with those of the next few turn
   send(1);
   expect(await afterTurns(3)).toEqual([1, 0]);
   expect(await afterTurns(1)).toEqual([2, 1]);
+});
+
+test.each([
+  [31, true, 1],
+  [32, false, 1],
+  [32, true, 7],
+])('with %d batches that can grow (%s), sends in turn %d', async (batches, isOpen, turn) => {
+  for (let index = 0; index < batches; index++) send(0, undefined, isOpen);
+  expect(await afterTurns(turn - 1)).toEqual([0, 0]);
+  expect(await afterTurns(1)).toEqual([batches, 0]);
 });
 
 test('stops waiting for more batches after 10 ms on a busy event loop', async () => {

@@ -62,6 +62,8 @@ const RESPONSE_GRACE_MS = 1_000;
 /** Limits on the wait for more records after a response. Its own delivery to the callers takes about three turns. */
 const GATHER_TURNS = 7;
 const MAX_GATHER_MS = 10;
+/** With this many batches, a call costs milliseconds, so the turns in which other calls join it hardly delay it. */
+const MANY_BATCHES = 32;
 
 /** Interval between warnings about a full disk. */
 const DISK_WARNING_INTERVAL_MS = 30_000;
@@ -85,6 +87,8 @@ export class ProduceDispatcher {
   /** The next pass waits for this many more turns, but not beyond this time. */
   #turnsToGather = 0;
   #gatherUntilMs = 0;
+  /** The batches that have become ready since the last pass, and still accept records. */
+  #openBatches = 0;
   #replacedLeaderTimer: Timer | undefined;
   #isClosed = false;
   #wakeTimer: Timer | undefined;
@@ -102,11 +106,14 @@ export class ProduceDispatcher {
     });
   }
 
-  /** Signals that the sender has something to send, which must be settled by `deadlineMs`. */
-  ready(sender: PartitionSender, deadlineMs: number): void {
+  /**
+   * Signals that the sender has something to send, which must be settled by `deadlineMs`. `isOpen` means that it is a
+   * batch that still accepts records.
+   */
+  ready(sender: PartitionSender, deadlineMs: number, isOpen = false): void {
     if (this.#isClosed) return;
     this.#senders.add(sender);
-    if (this.#isSettling) this.#gather();
+    if ((isOpen && ++this.#openBatches === MANY_BATCHES) || this.#isSettling) this.#gather();
     if (deadlineMs < this.#expiryAtMs) this.#armExpiry(deadlineMs);
     this.#requestPass();
   }
@@ -137,7 +144,8 @@ export class ProduceDispatcher {
   /**
    * A response has released a batch that was waiting for it. The callers that get this response usually send their next
    * records within a few turns, and would then wait for that batch in turn. So let them join it. The turns of an idle
-   * event loop take only microseconds.
+   * event loop take only microseconds. Likewise, a call with records for many partitions would leave with a small batch
+   * for each, and make the calls that are just arriving wait.
    */
   #gather(): void {
     if (this.#turnsToGather > 0 || this.#options.gathersTurn !== true) return;
@@ -153,6 +161,7 @@ export class ProduceDispatcher {
       return;
     }
     this.#turnsToGather = 0;
+    this.#openBatches = 0;
     this.#isPassDue = false;
     this.#pass();
   };
