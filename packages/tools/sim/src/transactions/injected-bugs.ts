@@ -21,7 +21,10 @@ export const showAborted: ClusterBug = {
   caughtBy: ['G1a'],
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
-      withOverrides(log, { read: (request) => log.read({ ...request, committedOnly: false }) }),
+      withOverrides(log, {
+        read: (request) => log.read({ ...request, committedOnly: false }),
+        readCached: (request) => log.readCached?.({ ...request, committedOnly: false }),
+      }),
     ),
 };
 

@@ -82,6 +82,7 @@ export const serveAboveHighWatermark: BrokerBug = {
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
       withOverrides(log, {
+        readCached: () => undefined,
         read: async (request) => {
           const { batches, nextOffset } = await log.read({ ...request, maxOffset: log.logEndOffset });
           // Hides the bug from code that only compares nextOffset with the limit.
@@ -98,6 +99,7 @@ export const skipBatches: BrokerBug = {
   logs: (logs) =>
     wrapEachLog(logs, (log) =>
       withOverrides(log, {
+        readCached: () => undefined,
         read: async (request) => {
           const result = await log.read(request);
           return { ...result, batches: result.batches.filter((_, index) => index !== 1) };
