@@ -2,6 +2,7 @@
  * The differences between consecutive images, as publishers see them. A delta derives them from its records. A snapshot
  * has no change records, so its differences are computed by comparing the images.
  */
+import type { internal } from '@barnabas/protocol';
 import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from './image.js';
 import type { PersistentMap } from './persistent-map.js';
 
@@ -22,6 +23,8 @@ export interface ImageChanges {
   readonly removedTopics: ReadonlyMap<string, TopicImage>;
   /** The changes come from comparing with a snapshot, so no record confirms that a missing topic was deleted. */
   readonly isSnapshot?: boolean;
+  /** The records that made the changes, if they are one batch of the log. */
+  readonly batch?: internal.MetadataRecordBatch;
   /** The ids of brokers that were added, changed or removed. */
   readonly changedBrokers: ReadonlySet<number>;
   /** The names of topics whose configuration changed, including by deletion of the topic. */

@@ -97,7 +97,7 @@ export class BrokerReadiness {
   /** Names the first leaderless or under-replicated partition of this broker that matches. */
   #find(image: MetadataImage, matches: PartitionTest): string | undefined {
     const { nodeId, minIsrOf } = this.options;
-    for (const topic of image.topics.values()) {
+    for (const topic of image.topics.index.topicsWith('leaderless', 'underReplicated')) {
       for (const [number, partition] of topic.partitions.entries()) {
         const { replicas, addingReplicas, isr, leader } = partition;
         if (!replicas.includes(nodeId) || addingReplicas.includes(nodeId)) continue;

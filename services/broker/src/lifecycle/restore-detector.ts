@@ -8,7 +8,7 @@
 import type { Clock, Logger } from '@barnabas/common';
 import type { DiskIdentity } from '@barnabas/log';
 import { activationIdOf } from '@barnabas/metadata';
-import type { MetadataImage } from '@barnabas/metadata';
+import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 
@@ -128,11 +128,17 @@ export class RestoreDetector {
   }
 }
 
+/** The highest leader epoch of each topic, so that only the topics that have changed are scanned. */
+const highestEpochs = new WeakMap<TopicImage, number>();
+
 export function seenIn(image: MetadataImage, nodeId: number): internal.MetadataSeen {
   const { offset: metadataOffset, nextProducerId, brokers, topics } = image;
   let highestLeaderEpoch = 0;
-  for (const { partitions } of topics.values()) {
-    for (const { leaderEpoch } of partitions) highestLeaderEpoch = Math.max(highestLeaderEpoch, leaderEpoch);
+  for (const topic of topics.values()) {
+    const highest =
+      highestEpochs.get(topic) ?? topic.partitions.reduce((most, one) => Math.max(most, one.leaderEpoch), 0);
+    highestEpochs.set(topic, highest);
+    highestLeaderEpoch = Math.max(highestLeaderEpoch, highest);
   }
   const brokerEpoch = brokers.get(nodeId)?.epoch ?? -1;
   return { metadataOffset, brokerEpoch, highestLeaderEpoch, nextProducerId, activationId: activationIdOf(image) };

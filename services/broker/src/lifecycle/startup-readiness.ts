@@ -30,7 +30,7 @@ export async function whenInSync({ nodeId, source, timeoutMs, logger }: InSyncOp
 
 /** Partitions led by another broker whose ISR does not include this broker. */
 function* replicasBehind({ topics }: MetadataImage, nodeId: number): Generator<string, void, undefined> {
-  for (const { name, partitions } of topics.values()) {
+  for (const { name, partitions } of topics.index.topicsWith('underReplicated')) {
     for (const [number, { leader, replicas, isr, addingReplicas }] of partitions.entries()) {
       const isFollower = leader !== -1 && replicas.includes(nodeId) && !addingReplicas.includes(nodeId);
       if (isFollower && !isr.includes(nodeId)) yield `${name}-${number}`;

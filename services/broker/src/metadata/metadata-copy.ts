@@ -9,13 +9,14 @@
  *        accepted that loss. The outdated ISRs could elect leaders that lack acknowledged records
  *   BMC4  the disputes that follow from forgotten changes are stored before the copy that revealed them is replaced
  */
-import { partitionDataId, sleep } from '@barnabas/common';
+import { partitionDataId } from '@barnabas/common';
 import type { DestructionReason, DestructionRule, Logger, Timer, Timers } from '@barnabas/common';
 import type { LogConfig, LogManager } from '@barnabas/log';
-import { compareImages, decodeImageFile, encodeImageFile, fateInRecovery, recoveryEpochOf } from '@barnabas/metadata';
+import { compareImages, decodeImageFile, fateInRecovery, recoveryEpochOf } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage, MetadataPublisher } from '@barnabas/metadata';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import type { ObjectStore } from '@barnabas/store';
+import { CopyFiles } from './copy-files.js';
 import {
   NO_DISPUTES,
   assignedLogs,
@@ -40,9 +41,6 @@ export interface MetadataCopyOptions {
   readonly logger: Logger;
 }
 
-/** The pause after a write. It grows with the size, so that copying uses at most about 1 MB/s. */
-const MIN_PAUSE_MS = 200;
-const BYTES_PER_MS = 1_000;
 const RETRY_MS = 5_000;
 
 export class MetadataCopy implements MetadataPublisher {
@@ -56,19 +54,21 @@ export class MetadataCopy implements MetadataPublisher {
   /** Writes that must succeed, in this order, before the copy is replaced. */
   readonly #firstWrites: (() => Promise<void>)[] = [];
   #latest: MetadataImage | undefined;
-  #written: MetadataImage | undefined;
+  readonly #copy: CopyFiles;
   #state: 'starting' | 'copying' | 'stopped' = 'starting';
   #writing: Promise<void> | undefined;
   #pause: Timer | undefined;
   #isFailing = false;
 
-  constructor(private readonly options: MetadataCopyOptions) {}
+  constructor(private readonly options: MetadataCopyOptions) {
+    this.#copy = new CopyFiles({ ...options, name: this.#file, onDue: () => this.#writeIfDue() });
+  }
 
   /** Reads the previous run's copy, and returns its recovery epoch. */
   async load(): Promise<number> {
     this.#disputes = await this.#readDisputes();
     try {
-      this.#previousBytes = await this.options.files.read(this.#file, 0, Number.MAX_SAFE_INTEGER);
+      this.#previousBytes = await this.#copy.read();
       this.#previous = this.#previousBytes && decodeImageFile(this.#previousBytes);
     } catch (error) {
       this.options.logger.warn('Ignoring an unreadable copy of the metadata', {
@@ -91,8 +91,9 @@ export class MetadataCopy implements MetadataPublisher {
       throw fates.includes('discarded') ? this.#outdated('discarded') : metadataRolledBack();
   }
 
-  publish(_changes: ImageChanges, image: MetadataImage): void {
+  publish(changes: ImageChanges, image: MetadataImage): void {
     this.#latest = image;
+    this.#copy.add(changes, image);
     this.#writeIfDue();
   }
 
@@ -156,7 +157,9 @@ export class MetadataCopy implements MetadataPublisher {
     this.#state = 'stopped';
     this.#pause?.cancel();
     await this.#writing;
-    if (wasCopying && this.#latest !== this.#written) await this.#write();
+    this.#copy.stop();
+    if (wasCopying && !this.#copy.isImageCurrent) await this.#write();
+    this.#copy.stop();
   }
 
   get #file(): string {
@@ -226,7 +229,7 @@ export class MetadataCopy implements MetadataPublisher {
 
   #writeIfDue(): void {
     if (this.#state !== 'copying' || this.#writing !== undefined || this.#pause !== undefined) return;
-    if (this.#latest === this.#written) return;
+    if (!this.#copy.isDue) return;
     this.#writing = this.#write().then((pauseMs) => {
       this.#writing = undefined;
       if (this.#state !== 'copying') return;
@@ -239,16 +242,14 @@ export class MetadataCopy implements MetadataPublisher {
 
   /** Never rejects. Returns the pause before the next write. */
   async #write(): Promise<number> {
-    const image = this.#latest;
     try {
       for (const write of [...this.#firstWrites]) {
         await write();
         this.#firstWrites.shift();
       }
-      const bytes = image === undefined ? 0 : await this.#put(this.#file, image);
-      this.#written = image;
+      const pauseMs = await this.#copy.write();
       this.#isFailing = false;
-      return Math.max(MIN_PAUSE_MS, bytes / BYTES_PER_MS);
+      return pauseMs;
     } catch (error) {
       if (!this.#isFailing) {
         this.options.logger.warn('Failed to write the copy of the metadata', {
@@ -260,17 +261,6 @@ export class MetadataCopy implements MetadataPublisher {
       this.#isFailing = true;
       return RETRY_MS;
     }
-  }
-
-  async #put(name: string, image: MetadataImage): Promise<number> {
-    const parts: Uint8Array[] = [];
-    for (const part of encodeImageFile(image)) {
-      // Let requests run between the chunks of a large image.
-      if (parts.push(part) > 2) await sleep(this.options.timers, 0);
-    }
-    const bytes = Buffer.concat(parts);
-    await this.options.files.put(name, bytes);
-    return bytes.length;
   }
 
   #outdated(fate: 'missing' | 'discarded'): BarnabasError {

@@ -8,7 +8,7 @@ import type { DestructionRule } from '@barnabas/common';
 import { CliError } from '@barnabas/common/exit';
 import { DISPOSABLE, removePathSync } from '@barnabas/common/file-removal';
 import { syncPath } from '@barnabas/common/file-sync';
-import { decodeImageFile } from '@barnabas/metadata';
+import { changesFileOf, decodeImageFile, joinImageFiles } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { EncryptedObjects, FolderObjects } from '@barnabas/store';
 import type { ObjectStore } from '@barnabas/store';
@@ -93,7 +93,12 @@ export async function readMetadataCopies(location: string, keysFile: string | nu
     if (id === undefined) continue;
     const file = path.join(directory, name);
     try {
-      const bytes = (await files.read(name, 0, Number.MAX_SAFE_INTEGER)) ?? Buffer.alloc(0);
+      let bytes = (await files.read(name, 0, Number.MAX_SAFE_INTEGER)) ?? Buffer.alloc(0);
+      try {
+        bytes = joinImageFiles(bytes, await files.read(changesFileOf(name), 0, Number.MAX_SAFE_INTEGER));
+      } catch (error) {
+        found.problems.push(`Cannot use ${changesFileOf(file)}: ${(error as Error).message}`);
+      }
       found.copies.push({
         file,
         brokerId: Number(id),

@@ -248,7 +248,7 @@ export class MetadataFollower implements MetadataSource {
     }
     const delta = new MetadataDelta(this.#image);
     for (const record of batch.records) delta.replay(record);
-    this.#publish(delta, delta.apply({ offset: batch.endOffset, term: batch.term }));
+    this.#publish(Object.assign(delta, { batch }), delta.apply({ offset: batch.endOffset, term: batch.term }));
   }
 
   #publish(changes: ImageChanges, image: MetadataImage): void {

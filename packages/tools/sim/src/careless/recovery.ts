@@ -5,7 +5,7 @@
  */
 import { planRecovery, writeNewQuorum } from '@barnabas/controller';
 import type { RecoveryPlan, RecoveryPlanOptions, RecoverySource } from '@barnabas/controller';
-import { TopicsImage, decodeImageFile } from '@barnabas/metadata';
+import { TopicsImage, changesFileOf, decodeImageFile, joinImageFiles } from '@barnabas/metadata';
 import { BarnabasError } from '@barnabas/protocol';
 import { StoreError } from '@barnabas/store';
 import type { ControllerNode } from '../cluster/nodes/controller-node.js';
@@ -85,7 +85,10 @@ function optionsOf(world: CarelessWorld, command: RecoveryCommand, scope: Scope)
 function copiesOf({ metadataCopies }: ProductionBroker): RecoverySource[] {
   return [...metadataCopies.objects]
     .filter(([name]) => /^broker-\d+(\.forgotten-.*)?$/.test(name))
-    .map(([name, bytes]) => ({ name, image: decodeImageFile(bytes), isControllerLog: false }));
+    .map(([name, bytes]) => {
+      const image = decodeImageFile(joinImageFiles(bytes, metadataCopies.objects.get(changesFileOf(name))));
+      return { name, image, isControllerLog: false };
+    });
 }
 
 async function planChecked(world: CarelessWorld, options: RecoveryPlanOptions): Promise<RecoveryPlan> {
