@@ -6,7 +6,6 @@
  * The tables are caches: a miss only costs memory, and nothing but object identity depends on their contents. They
  * grow with the number of partitions, up to a limit, which also bounds the outdated objects that they keep alive.
  */
-import { isSameList } from '@barnabas/common';
 import type { PartitionImage } from './image.js';
 
 type List = readonly number[];
@@ -58,11 +57,18 @@ function mix(hash: number, value: number): number {
 
 function hashOfList(list: List, seed = list.length): number {
   let hash = mix(seed, 1);
-  for (const id of list) hash = mix(hash, id);
+  for (let index = 0; index < list.length; index++) hash = mix(hash, list[index] ?? 0);
   return hash;
 }
 
-const lists = new SharingTable<List>(2 ** 17, hashOfList, isSameList);
+/** The general `isSameList` sees arrays of every kind, which makes it several times slower. */
+function haveSameIds(one: List, other: List): boolean {
+  if (one.length !== other.length) return false;
+  for (let index = 0; index < one.length; index++) if (one[index] !== other[index]) return false;
+  return true;
+}
+
+const lists = new SharingTable<List>(2 ** 17, hashOfList, haveSameIds);
 
 const states = new SharingTable<PartitionImage>(
   2 ** 16,

@@ -18,7 +18,7 @@ import { Plan, rejection } from './decision.js';
 import type { Decision, Unit } from './decision.js';
 import { PartitionElections } from './leader-election.js';
 import { targetOf } from './partition-change.js';
-import { sortedTopics } from './partition-names.js';
+import { sortedByName } from './partition-names.js';
 import { beginReassignment, cancellation } from './reassignment-control.js';
 import { brokerSetsOf } from './replica-assignment.js';
 
@@ -28,6 +28,8 @@ export interface DecommissionOptions {
   readonly defaults: ConfiguredBroker;
   /** Not used: the choice of brokers is deterministic. */
   readonly random?: Random;
+  /** The most partitions that one decision changes. */
+  readonly sliceSize?: number;
 }
 
 export function decommissionBroker(
@@ -39,26 +41,25 @@ export function decommissionBroker(
   const broker = requireBroker(image, brokerId);
   const plan = new Plan(image);
   if (!broker.decommissioning) plan.add([decommissionRecord(broker, true)]);
-  const stuck = moveAway(plan, brokerId, options);
-  return plan.decide({ remainingPartitions: replicasOn(plan.image, brokerId), stuck });
+  const { stuck, isUnfinished } = moveAway(plan, brokerId, options);
+  return plan.decideSlice({ remainingPartitions: replicasOn(plan.image, brokerId), stuck }, isUnfinished);
 }
 
 /** Makes the broker eligible for new replicas again, and cancels the reassignments that move replicas off it. */
 export function cancelDecommission(
   image: MetadataImage,
   brokerId: number,
-  { defaults }: DecommissionOptions,
+  { defaults, sliceSize = Infinity }: DecommissionOptions,
 ): Decision<Progress> {
   requireSupport(image, 'replication');
   const broker = requireBroker(image, brokerId);
   const plan = new Plan(image);
-  if (broker.decommissioning) plan.add([decommissionRecord(broker, false)]);
   const elections = new PartitionElections(plan.image, defaults);
   const units: Unit[] = [];
   const stuck: v1.PartitionReassignmentResult[] = [];
-  for (const topic of broker.decommissioning ? sortedTopics(plan.image) : []) {
+  for (const topic of broker.decommissioning ? sortedByName(image.topics.index.topicsWith('reassigning')) : []) {
     for (const [number, partition] of topic.partitions.entries()) {
-      if (!partition.removingReplicas.includes(brokerId)) continue;
+      if (!partition.removingReplicas.includes(brokerId) || units.length >= sliceSize) continue;
       try {
         const record = cancellation(elections, { topic, number, partition });
         if (record !== undefined) units.push([record]);
@@ -67,8 +68,11 @@ export function cancelDecommission(
       }
     }
   }
+  const isUnfinished = units.length >= sliceSize;
   plan.addAll(units);
-  return plan.decide({ remainingPartitions: replicasOn(plan.image, brokerId), stuck });
+  // Last, so that a repeated request finds the reassignments that an interrupted one has left.
+  if (broker.decommissioning && !isUnfinished) plan.add([decommissionRecord(broker, false)]);
+  return plan.decideSlice({ remainingPartitions: replicasOn(plan.image, brokerId), stuck }, isUnfinished);
 }
 
 export function unregisterBroker(
@@ -97,10 +101,14 @@ export function unregisterBroker(
 }
 
 /** Plans a reassignment for each replica on the broker that is not already moving. Returns those that cannot move. */
-function moveAway(plan: Plan, brokerId: number, { defaults }: DecommissionOptions): v1.PartitionReassignmentResult[] {
+function moveAway(
+  plan: Plan,
+  brokerId: number,
+  { defaults, sliceSize = Infinity }: DecommissionOptions,
+): { stuck: v1.PartitionReassignmentResult[]; isUnfinished: boolean } {
   const { image } = plan;
   const elections = new PartitionElections(image, defaults);
-  const topics = sortedTopics(image);
+  const topics = sortedByName(image.topics.values());
   const added = new Map<number, number>();
   const mover = new ReplicaMover(brokerSetsOf(image).serving, (id) => {
     const { replicas, removing } = image.topics.index.ofBroker(id);
@@ -109,12 +117,13 @@ function moveAway(plan: Plan, brokerId: number, { defaults }: DecommissionOption
   const units: Unit[] = [];
   const stuck: v1.PartitionReassignmentResult[] = [];
   for (const topic of topics) {
-    if (!topic.partitions.some((partition) => partition.replicas.includes(brokerId))) continue;
+    if (units.length >= sliceSize) break;
+    if (!topic.partitions.some((partition) => leavingOf(partition, brokerId, elections).length > 0)) continue;
     const ofTopic = new Map<number, number>();
     for (const partition of topic.partitions) countReplicas(ofTopic, targetOf(partition));
     for (const [number, partition] of topic.partitions.entries()) {
       const leaving = leavingOf(partition, brokerId, elections);
-      if (leaving.length === 0) continue;
+      if (leaving.length === 0 || units.length >= sliceSize) continue;
       try {
         const target = mover.move(targetOf(partition), leaving, (id) => ofTopic.get(id) ?? 0);
         if (target === undefined) throw noTargetBroker(brokerId, targetOf(partition));
@@ -128,7 +137,7 @@ function moveAway(plan: Plan, brokerId: number, { defaults }: DecommissionOption
     }
   }
   plan.addAll(units);
-  return stuck;
+  return { stuck, isUnfinished: units.length >= sliceSize };
 }
 
 function countReplicas(counts: Map<number, number>, replicas: readonly number[]): void {
@@ -155,11 +164,7 @@ function noTargetBroker(brokerId: number, target: readonly number[]): BarnabasEr
 }
 
 function replicasOn(image: MetadataImage, brokerId: number): number {
-  let count = 0;
-  for (const topic of image.topics.values()) {
-    count += topic.partitions.filter(({ replicas }) => replicas.includes(brokerId)).length;
-  }
-  return count;
+  return image.topics.index.ofBroker(brokerId).replicas;
 }
 
 function requireBroker(image: MetadataImage, brokerId: number): BrokerImage {

@@ -12,7 +12,7 @@ import {
   requireSupport,
   stateRecord,
 } from '@barnabas/metadata';
-import type { MetadataImage } from '@barnabas/metadata';
+import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
 import { reply, withRecords } from './decision.js';
@@ -46,7 +46,10 @@ export function alterHealing(image: MetadataImage, { mode, releaseTopics }: v1.A
   );
 }
 
+const COMMA = 0x2c;
+
 export class ManualPlacements {
+  readonly #counts = new Map<string, number>();
   readonly #byTopic = new Map<string, ReadonlySet<number>>();
 
   constructor(private readonly image: MetadataImage) {}
@@ -65,12 +68,28 @@ export class ManualPlacements {
     return partitions;
   }
 
+  /** Whether all of the topic's partitions were placed by hand. Unlike `of`, this parses nothing. */
+  hasAll({ id, partitions }: TopicImage): boolean {
+    return this.#countOf(id) === partitions.length;
+  }
+
   has(topicId: string, partition: number): boolean {
     return this.of(topicId).has(partition);
   }
 
   get count(): number {
-    return [...this.image.topics.values()].reduce((sum, { id }) => sum + this.of(id).size, 0);
+    return [...this.image.topics.values()].reduce((sum, { id }) => sum + this.#countOf(id), 0);
+  }
+
+  #countOf(topicId: string): number {
+    let count = this.#counts.get(topicId);
+    if (count === undefined) {
+      const text = this.image.controllerState.get(MANUAL_PLACEMENT_PREFIX + topicId) ?? '';
+      count = text === '' ? 0 : 1;
+      for (let index = 0; index < text.length; index++) if (text.charCodeAt(index) === COMMA) count++;
+      this.#counts.set(topicId, count);
+    }
+    return count;
   }
 }
 

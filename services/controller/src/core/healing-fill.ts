@@ -29,6 +29,8 @@ export class FillMoves {
   constructor(
     private readonly image: MetadataImage,
     private readonly layout: HealingLayout,
+    /** The partitions to choose from, which in a large cluster are a part of all. */
+    private readonly candidates: () => readonly PartitionAt[],
     private readonly isIdle: (partitionRef: PartitionAt) => boolean,
   ) {}
 
@@ -114,13 +116,9 @@ export class FillMoves {
     if (known !== undefined) return known;
     const near = new Set([id, ...this.layout.ring.neighborhood([id], level)]);
     const isNear = (replica: number): boolean => near.has(replica);
-    const found: PartitionAt[] = [];
-    for (const topic of this.image.topics.values()) {
-      topic.partitions.forEach((partition, number) => {
-        if (partition.replicas.length === 1 || partition.replicas.some(isNear))
-          found.push({ topic, number, partition });
-      });
-    }
+    const found = this.candidates().filter(
+      ({ partition: { replicas } }) => replicas.length === 1 || replicas.some(isNear),
+    );
     this.#nearby.set(`${id}/${level}`, found);
     return found;
   }

@@ -7,6 +7,7 @@ import { HEALING_LEFT_PREFIX, HEALING_MOVES_KEY, healingMovesOf } from '@barnaba
 import type { BrokerImage, HealingMoveImage, MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import { serves } from './broker-states.js';
+import { RotatingScan } from './healing-scan.js';
 import { InternalTopicGoals } from './internal-topic-goals.js';
 
 export interface TimedMove {
@@ -26,6 +27,8 @@ export class HealingHistory {
   /** The latest report of each broker. */
   readonly disks = new Map<number, readonly internal.DiskReport[]>();
   readonly internalTopics = new InternalTopicGoals();
+  /** Where the search for each kind of move continues. */
+  readonly scans = { repair: new RotatingScan(), spread: new RotatingScan(), fill: new RotatingScan() };
   #brokers = new Map<number, { readonly state: string; readonly sinceMs: number }>();
   #seen: (Pick<MetadataImage, 'brokers'> & { readonly moves: string | undefined }) | undefined;
   #started = new Map<string, TimedMove>();
@@ -74,14 +77,12 @@ export class HealingHistory {
   observeOfflineReplicas({ topics }: MetadataImage, withFailedDisks: ReadonlySet<number>, nowMs: number): void {
     const sinceMs = new Map<string, number>();
     let open: ReadonlySet<string> | undefined;
-    for (const { id: topicId, partitions } of topics.values()) {
-      for (const [partition, { offlineReplicas }] of partitions.entries()) {
-        for (const id of offlineReplicas) {
-          // A replica that is being copied again stays listed as offline until it is in sync.
-          const key = `${moveKey({ topicId, partition })}/${id}`;
-          if ((open ??= this.#openReplicas(withFailedDisks)).has(key)) continue;
-          sinceMs.set(key, this.#offlineSinceMs.get(key) ?? nowMs);
-        }
+    for (const { topic, number, partition } of topics.index.partitionsWith('withOfflineReplicas')) {
+      for (const id of partition.offlineReplicas) {
+        // A replica that is being copied again stays listed as offline until it is in sync.
+        const key = `${moveKey({ topicId: topic.id, partition: number })}/${id}`;
+        if ((open ??= this.#openReplicas(withFailedDisks)).has(key)) continue;
+        sinceMs.set(key, this.#offlineSinceMs.get(key) ?? nowMs);
       }
     }
     this.#offlineSinceMs = sinceMs;

@@ -8,7 +8,6 @@ import { moveKey } from './healing-history.js';
 import type { HealingHistory } from './healing-history.js';
 import type { HealingRules } from './healing-rules.js';
 import type { PartitionAt } from './leader-election.js';
-import { targetOf } from './partition-change.js';
 import { brokerSetsOf, placeableBrokers } from './replica-assignment.js';
 
 /** A repair may fill a disk up to this fraction, because a missing replica is the greater risk. */
@@ -23,7 +22,6 @@ export const usageOf = ({ totalBytes, usableBytes }: internal.DiskReport, moreBy
   totalBytes > 0 ? (totalBytes - usableBytes + moreBytes) / totalBytes : 0;
 
 export class HealingLayout {
-  readonly partitions: readonly PartitionAt[];
   /** The serving brokers that accept replicas, sorted by id. */
   readonly open: readonly PlacementBroker[];
   readonly ring: BrokerRing;
@@ -32,9 +30,9 @@ export class HealingLayout {
   readonly #domains: readonly Domains[];
   /** For each kind of domain, how many the open brokers cover. */
   readonly #openDomains: readonly number[];
+  /** The changes of this step to the brokers' replica counts. */
   readonly #counts = new Map<number, number>();
   readonly #incomingBytes = new Map<number, number>();
-  readonly #sizes = new Map<string, number>();
   /** Brokers that have an offline replica, and so may have a failing disk. */
   readonly #suspect = new Set<number>();
 
@@ -53,26 +51,23 @@ export class HealingLayout {
     this.#openDomains = this.#domains.map(
       (domainByBroker) => new Set(this.open.map(({ id }) => domainByBroker.get(id))).size,
     );
-    this.partitions = [...image.topics.values()].flatMap((topic) =>
-      topic.partitions.map((partition, number) => ({ topic, number, partition })),
-    );
-    for (const { partition } of this.partitions) {
-      for (const id of targetOf(partition)) add(this.#counts, id, 1);
+    for (const { partition } of image.topics.index.partitionsWith('withOfflineReplicas'))
       for (const id of partition.offlineReplicas) this.#suspect.add(id);
-    }
-    for (const replica of [...history.disks.values()].flat().flatMap(({ replicas }) => replicas)) {
-      this.#sizes.set(moveKey(replica), Math.max(replica.sizeBytes, this.#sizes.get(moveKey(replica)) ?? 0));
-    }
   }
 
   /** The number of replicas that the broker has once all reassignments have completed. */
   countOf(brokerId: number): number {
-    return this.#counts.get(brokerId) ?? 0;
+    const { replicas, removing } = this.image.topics.index.ofBroker(brokerId);
+    return replicas - removing + (this.#counts.get(brokerId) ?? 0);
   }
 
   /** 0 for a log that is not among the largest of its disk. */
   sizeOf(partitionRef: PartitionAt): number {
-    return this.#sizes.get(keyOf(partitionRef)) ?? 0;
+    const key = keyOf(partitionRef);
+    return Math.max(
+      0,
+      ...partitionRef.partition.replicas.map((id) => sizesIn(this.history.disks.get(id)).get(key) ?? 0),
+    );
   }
 
   /** Accounts for a new target that is not in the image yet. */
@@ -140,6 +135,17 @@ export class HealingLayout {
     const bytes = (this.#incomingBytes.get(brokerId) ?? 0) + this.sizeOf(partitionRef);
     return Math.max(0, ...(this.history.disks.get(brokerId) ?? []).map((disk) => usageOf(disk, bytes)));
   }
+}
+
+const sizesByReport = new WeakMap<readonly internal.DiskReport[], ReadonlyMap<string, number>>();
+
+/** The sizes of the logs in a broker's report, by `moveKey`. */
+function sizesIn(disks: readonly internal.DiskReport[] = []): ReadonlyMap<string, number> {
+  const sizes =
+    sizesByReport.get(disks) ??
+    new Map(disks.flatMap(({ replicas }) => replicas.map((log) => [moveKey(log), log.sizeBytes])));
+  if (disks.length > 0) sizesByReport.set(disks, sizes);
+  return sizes;
 }
 
 function add(sums: Map<number, number>, id: number, amount: number): void {

@@ -2,7 +2,9 @@ import { effectiveTopicValue, healingMovesOf } from '@barnabas/metadata';
 import { CoreCluster } from '../test-kit/core-cluster.js';
 import { heal } from './healing.js';
 import { HealingHistory } from './healing-history.js';
+import { HealingLayout } from './healing-layout.js';
 import { DEFAULT_HEALING, HealingRules } from './healing-rules.js';
+import { SCAN_PARTITIONS } from './healing-scan.js';
 
 const rules = new HealingRules({ ...DEFAULT_HEALING, maxMoves: 1 });
 const { delayMs } = DEFAULT_HEALING;
@@ -133,5 +135,29 @@ describe('an internal topic with one replica', () => {
     core.heartbeat(3, { wantFence: true });
     expect(stepAfter(delayMs + 1)).toMatchObject([{ from: [] }, { topicId: 'id of orders', to: [2] }]);
     expect(history.ended).toEqual([]);
+  });
+});
+
+describe('a cluster with more partitions than a step searches', () => {
+  const healthy = Array.from({ length: SCAN_PARTITIONS }, () => [1, 2, 3]);
+
+  test('a step looks at a part of it, and successive steps find a partition that is badly spread', () => {
+    for (const id of [1, 2, 3, 4]) core.join(id, { rack: `rack-${Math.min(id, 3)}` });
+    core.writeTopic('orders', ...healthy, [1, 3, 4]);
+    const looks = jest.spyOn(HealingLayout.prototype, 'unusedDomains');
+    const first = stepAfter(delayMs);
+    expect(looks).toHaveBeenCalledTimes(SCAN_PARTITIONS);
+    looks.mockRestore();
+    expect(first.filter(({ reason }) => reason === 'spread')).toEqual([]);
+    for (const { partition } of first)
+      core.alterPartition('orders', partition, core.partition('orders', partition).replicas);
+    expect(stepAfter(1)).toMatchObject([{ reason: 'spread', partition: SCAN_PARTITIONS }]);
+  });
+
+  test('the first repair is of the partition with the smallest ISR, wherever it is', () => {
+    core.join(4);
+    core.writeTopic('orders', ...healthy, ...healthy, [1, 3]);
+    core.heartbeat(3, { wantFence: true });
+    expect(stepAfter(delayMs + 1)).toMatchObject([{ reason: 'gone', partition: 2 * SCAN_PARTITIONS }]);
   });
 });

@@ -3,6 +3,7 @@
  * and starts a few new ones, for these reasons in this order: a broker is gone or a replica stays offline, a disk is
  * filling up, an internal topic lacks replicas, replicas could be spread across more machines or racks, a broker is
  * nearly empty.
+ * A step reads the image's index, and searches only a part of a large cluster (healing-scan.ts).
  * Manual: docs/self-healing.md.
  *
  * Invariants (checked by the simulator's `healing` scenario; healing-rules.ts has the rules):
@@ -19,11 +20,12 @@
  * order.
  */
 import { effectiveTopicValue, HEALING_MOVES_KEY, healingMovesOf, NO_LEADER, stateRecord } from '@barnabas/metadata';
-import type { ConfiguredBroker, HealingMoveImage, MetadataImage } from '@barnabas/metadata';
+import type { ConfiguredBroker, HealingMoveImage, MetadataImage, TopicImage } from '@barnabas/metadata';
 import { internal } from '@barnabas/protocol';
 import { serves } from './broker-states.js';
 import { Plan } from './decision.js';
 import type { Decision } from './decision.js';
+import { hasUsableLeader } from './election-control.js';
 import { healingModeOf, ManualPlacements } from './healing-control.js';
 import { FillMoves } from './healing-fill.js';
 import { moveKey } from './healing-history.js';
@@ -63,6 +65,8 @@ const DISK_LAG_MS = 120_000;
 const MIN_SLOW_MOVE_MS = 60_000;
 const MIN_ISR_KEY = 'min.insync.replicas';
 const MAX_PROBLEMS = 20;
+/** A search for a destination takes about as long as looking at this many partitions. */
+const SEARCH_COST = 20;
 const MAX_EXPIRED_DEPARTURES = 1_000;
 
 export function heal(image: MetadataImage, input: HealingInput): Decision<HealingStep> {
@@ -112,7 +116,7 @@ class Step {
         isReassigning(partitionRef.partition) &&
         partitionRef.partition.leader !== NO_LEADER &&
         !isVoluntary(partitionRef);
-      if (this.#started.length === 0 && !this.#layout.partitions.some(isBusy)) {
+      if (this.#started.length === 0 && !hasAny(this.image.topics.index.partitionsWith('reassigning'), isBusy)) {
         this.#drainFullDisks();
         for (const goal of this.input.history.internalTopics.of(this.image, this.input.withFailedDisks)) {
           if (lacksReplicas(goal)) this.#grow(goal);
@@ -138,20 +142,14 @@ class Step {
     const downBrokers = [...this.image.brokers.values()]
       .filter((broker) => !serves(broker))
       .sort((one, other) => one.id - other.id);
-    const holds = (id: number, counts: (partitionRef: PartitionAt) => boolean): boolean =>
-      this.#layout.partitions.some(
-        (partitionRef) => partitionRef.partition.replicas.includes(id) && counts(partitionRef),
-      );
-    for (const broker of downBrokers.filter(({ id }) => holds(id, () => true))) {
+    for (const broker of downBrokers.filter(({ id }) => this.image.topics.index.ofBroker(id).replicas > 0)) {
       const remainingMs = rules.deadAfterMs() - history.unchangedMs(broker, nowMs);
       if (remainingMs > 0)
         return `Broker ${broker.id} is down. Its replicas move in ${duration(remainingMs)}, unless it returns.`;
       this.#dead.add(broker.id);
     }
     // A broker that has only replicas which can never move must not block all later repairs.
-    const missed = [...this.#dead].filter((id) =>
-      holds(id, (partitionRef) => partitionRef.partition.replicas.length > 1 && this.#mayMove(partitionRef)),
-    );
+    const missed = this.#deadWithMovableReplicas();
     const brokers = this.image.brokers.size - downBrokers.length + missed.length;
     if (rules.isMassFailure(missed.length, brokers)) {
       const hold = `Too many brokers are gone at once (${missed.join(', ')} of ${brokers}). Start them, or run "barnabas brokers decommission" for those that are lost.`;
@@ -161,6 +159,20 @@ class Step {
     const leftMs = rules.settleMs() - history.quietMs(this.image, nowMs);
     if (leftMs <= 0) return undefined;
     return `A node has started or stopped, which may be a rolling restart. Moves can start in ${duration(leftMs)}.`;
+  }
+
+  #deadWithMovableReplicas(): readonly number[] {
+    const remaining = new Set(this.#dead);
+    for (const topic of this.image.topics.values()) {
+      if (remaining.size === 0) break;
+      if (!this.#mayMoveAny(topic)) continue;
+      topic.partitions.forEach((partition, number) => {
+        const { replicas } = partition;
+        if (replicas.length > 1 && includesAny(replicas, remaining) && this.#mayMove({ topic, number, partition }))
+          for (const id of replicas) remaining.delete(id);
+      });
+    }
+    return [...this.#dead].filter((id) => !remaining.has(id));
   }
 
   /** A pause that was forgotten, or a broker that keeps restarting, can hold up a repair indefinitely. */
@@ -187,31 +199,78 @@ class Step {
   }
 
   #repair(): void {
-    const { history, rules, nowMs } = this.input;
-    const damaged = this.#layout.partitions.filter((partitionRef) => {
-      const { offlineReplicas } = partitionRef.partition;
-      const move = this.#moves.size === 0 ? undefined : this.#moves.get(keyOf(partitionRef));
-      // An offline replica keeps a move from completing.
-      const isStuck = move !== undefined && history.ageOf(move, nowMs) > rules.deadAfterMs();
-      const hasFailed = (id: number): boolean =>
-        offlineReplicas.includes(id) &&
-        (isStuck || history.offlineMs(keyOf(partitionRef), id, nowMs) > rules.deadAfterMs());
-      return targetOf(partitionRef.partition).some((id) => this.#dead.has(id) || hasFailed(id));
-    });
-    for (const partitionRef of damaged.sort((one, other) => one.partition.isr.length - other.partition.isr.length)) {
+    const { scans } = this.input.history;
+    const { index } = this.image.topics;
+    const topics =
+      this.#dead.size === 0
+        ? [...index.topicsWith('withOfflineReplicas')]
+        : [...index.topicsWith('withOfflineReplicas', 'underReplicated', 'leaderless')];
+    const damaged = new Map<string, PartitionAt>();
+    const consider = (partitionRef: PartitionAt): void => {
+      if (!this.#isDamaged(partitionRef)) return;
+      damaged.set(keyOf(partitionRef), partitionRef);
+      scans.repair.charge(SEARCH_COST);
+    };
+    for (const partitionRef of scans.repair.partitions(topics)) consider(partitionRef);
+    // These must not wait for the scan to come by.
+    for (const partitionRef of [...this.#movingPartitions(), ...this.#mostEndangered(topics)]) consider(partitionRef);
+    const byIsr = [...damaged.values()].sort((one, other) => one.partition.isr.length - other.partition.isr.length);
+    for (const partitionRef of byIsr) {
       const problem = this.#repairOne(partitionRef);
       if (problem !== undefined) this.#report(`${partitionRef.topic.name}-${partitionRef.number} ${problem}`);
     }
   }
 
+  #isDamaged(partitionRef: PartitionAt): boolean {
+    const { history, rules, nowMs } = this.input;
+    const { offlineReplicas } = partitionRef.partition;
+    const hasFailed = (id: number): boolean => {
+      if (!offlineReplicas.includes(id)) return false;
+      const move = this.#moves.get(keyOf(partitionRef));
+      // An offline replica keeps a move from completing.
+      const isStuck = move !== undefined && history.ageOf(move, nowMs) > rules.deadAfterMs();
+      return isStuck || history.offlineMs(keyOf(partitionRef), id, nowMs) > rules.deadAfterMs();
+    };
+    return targetOf(partitionRef.partition).some((id) => this.#dead.has(id) || hasFailed(id));
+  }
+
+  *#movingPartitions(): Generator<PartitionAt, void, undefined> {
+    for (const { topicId, partition: number } of this.#moves.values()) {
+      const topic = this.image.topics.withId(topicId);
+      const partition = topic?.partitions[number];
+      if (topic !== undefined && partition !== undefined) yield { topic, number, partition };
+    }
+  }
+
+  /** Of the partitions that may be repaired, those with the smallest ISR, and enough of them to fill all slots. */
+  #mostEndangered(topics: readonly TopicImage[]): readonly PartitionAt[] {
+    const limit = this.input.rules.maxMoves();
+    const found: PartitionAt[] = [];
+    let isrLimit = Infinity;
+    for (const topic of topics) {
+      if (!this.#mayMoveAny(topic)) continue;
+      topic.partitions.forEach((partition, number) => {
+        if (partition.isr.length >= isrLimit || !hasUsableLeader(partition) || isReassigning(partition)) return;
+        if (partition.offlineReplicas.length === 0 && !includesAny(partition.replicas, this.#dead)) return;
+        const partitionRef = { topic, number, partition };
+        if (!this.#isDamaged(partitionRef) || !this.#mayMove(partitionRef)) return;
+        found.push(partitionRef);
+        if (found.length < limit) return;
+        found.sort((one, other) => one.partition.isr.length - other.partition.isr.length).length = limit;
+        isrLimit = found.at(-1)?.partition.isr.length ?? 0;
+      });
+    }
+    return found;
+  }
+
   /** Returns the reason if the partition cannot be repaired. */
   #repairOne(partitionRef: PartitionAt): string | undefined {
     const { partition } = partitionRef;
-    const { leader, isr, offlineReplicas, addingReplicas } = partition;
+    const { isr, offlineReplicas, addingReplicas } = partition;
     const isVoluntary = this.#moves.has(keyOf(partitionRef));
     if (!this.#mayMove(partitionRef))
       return `was placed by hand. Reassign it, or run "barnabas healing release ${partitionRef.topic.name}".`;
-    if (leader === NO_LEADER || offlineReplicas.includes(leader))
+    if (!hasUsableLeader(partition))
       return 'has no leader to copy from. Start one of its brokers, or see "barnabas topics describe --unavailable".';
     if (isReassigning(partition) && !isVoluntary)
       return 'is being reassigned to a broker that is gone or cannot store it. Change or cancel that reassignment.';
@@ -329,10 +388,12 @@ class Step {
   /** Undoes the compromises of repairs once the missing rack or machine is back. */
   #spread(): void {
     const layout = this.#layout;
-    for (const partitionRef of layout.partitions) {
+    const scan = this.input.history.scans.spread;
+    for (const partitionRef of scan.partitions(this.#movableTopics())) {
       const unused = layout.unusedDomains(partitionRef.partition.replicas);
       if (unused === 0 || !this.#isIdle(partitionRef)) continue;
       if (!this.#hasSlot()) return;
+      scan.charge(SEARCH_COST * partitionRef.partition.replicas.length);
       const { replicas } = partitionRef.partition;
       for (const from of replicas.toSorted((one, other) => layout.countOf(other) - layout.countOf(one))) {
         // Moving a replica that is alone in its domains gains nothing, wherever it goes.
@@ -349,7 +410,9 @@ class Step {
   #fill(): void {
     const layout = this.#layout;
     const ids = layout.open.map(({ id }) => id);
-    const moves = new FillMoves(this.image, layout, (partitionRef) => this.#isIdle(partitionRef));
+    let scanned: readonly PartitionAt[] | undefined;
+    const candidates = () => (scanned ??= [...this.input.history.scans.fill.partitions(this.#movableTopics())]);
+    const moves = new FillMoves(this.image, layout, candidates, (partitionRef) => this.#isIdle(partitionRef));
     for (;;) {
       const counts = ids.map((id) => layout.countOf(id));
       const mean = counts.reduce((sum, count) => sum + count, 0) / ids.length;
@@ -437,6 +500,14 @@ class Step {
     return [...this.#moves.values()].filter(isCopying).length < this.input.rules.maxMoves();
   }
 
+  #mayMoveAny(topic: TopicImage): boolean {
+    return this.input.rules.mayMove(this.#manual.hasAll(topic));
+  }
+
+  #movableTopics(): readonly TopicImage[] {
+    return [...this.image.topics.values()].filter((topic) => this.#mayMoveAny(topic));
+  }
+
   #mayMove(partitionRef: PartitionAt): boolean {
     return this.input.rules.mayMove(this.#manual.has(partitionRef.topic.id, partitionRef.number));
   }
@@ -456,6 +527,16 @@ class Step {
   #report(problem: string): void {
     if (this.#problems.length < MAX_PROBLEMS && !this.#problems.includes(problem)) this.#problems.push(problem);
   }
+}
+
+function hasAny<T>(items: Iterable<T>, matches: (item: T) => boolean): boolean {
+  for (const item of items) if (matches(item)) return true;
+  return false;
+}
+
+function includesAny(ids: readonly number[], wanted: ReadonlySet<number>): boolean {
+  for (const id of ids) if (wanted.has(id)) return true;
+  return false;
 }
 
 function replaceReplica({ partition }: PartitionAt, from: number, to: number): readonly number[] {

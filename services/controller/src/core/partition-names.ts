@@ -49,10 +49,6 @@ function expand(image: MetadataImage, { topic, partitions }: v1.TopicPartitions)
   return numbers.map((partition) => ({ topic, partition }));
 }
 
-function sortedByName(topics: Iterable<TopicImage>): readonly TopicImage[] {
+export function sortedByName(topics: Iterable<TopicImage>): readonly TopicImage[] {
   return [...topics].sort((one, other) => (one.name < other.name ? -1 : 1));
-}
-
-export function sortedTopics(image: MetadataImage): readonly TopicImage[] {
-  return sortedByName(image.topics.values());
 }

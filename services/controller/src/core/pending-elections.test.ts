@@ -1,7 +1,7 @@
 /** Long decisions in slices: their sizes, their results, and the states between them. */
 import { v1 } from '@barnabas/protocol';
 import { CoreCluster } from '../test-kit/core-cluster.js';
-import { alterConfigs, electLeaders, inSlices } from './index.js';
+import { alterConfigs, cancelDecommission, decommissionBroker, electLeaders, inSlices } from './index.js';
 
 const PARTITIONS = 60;
 const SLICE = 7;
@@ -139,6 +139,19 @@ test('min.insync.replicas is lowered only with the last slice of the eligible re
   expect([eligible(), value()]).toEqual([PARTITIONS - SLICE, '2']);
   core.runSlices(() => set('1'));
   expect([eligible(), value()]).toEqual([0, '1']);
+});
+
+test('a decommission and its cancellation reach every partition in slices', () => {
+  const core = clusterOf(SLICE, () => [1, 2]);
+  const options = { defaults: core.settings.defaults, sliceSize: SLICE };
+  const moving = () => core.image.topics.index.count('reassigning');
+  core.run(decommissionBroker(core.image, 1, options));
+  expect(moving()).toBe(SLICE);
+  core.runSlices((image) => decommissionBroker(image, 1, options));
+  core.run(cancelDecommission(core.image, 1, options));
+  expect([moving(), core.broker(1).decommissioning]).toEqual([PARTITIONS - SLICE, true]);
+  core.runSlices((image) => cancelDecommission(image, 1, options));
+  expect([moving(), core.broker(1).decommissioning]).toEqual([0, false]);
 });
 
 test('the items of a request are decided in slices, and their results keep their order', () => {

@@ -149,7 +149,7 @@ export function adminService(
     },
     decommissionBroker: async ({ brokerId, cancel, timeoutMs }, context) => {
       const decide = cancel ? cancelDecommission : decommissionBroker;
-      const options = { defaults, random: runtime.random };
+      const options = { defaults, random: runtime.random, sliceSize: runtime.cluster.sliceSize };
       const { response: progress, effect } = await commit(
         (image) => decide(image, brokerId, options),
         timeoutOf(context, timeoutMs),

@@ -20,7 +20,7 @@ export interface HealerOptions {
 
 const IDLE_STEP_MS = 10_000;
 const BUSY_STEP_MS = 500;
-/** A step scans all partitions. Pauses of this many times its duration keep it from delaying requests. */
+/** Pauses of this many times the duration of a step keep it from delaying requests. */
 const PAUSE_FACTOR = 10;
 const MAX_RECENT_MOVES = 20;
 const MODES = { on: v1.HealingMode.ON, paused: v1.HealingMode.PAUSED, off: v1.HealingMode.OFF };
