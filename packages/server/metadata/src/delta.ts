@@ -227,6 +227,7 @@ export class MetadataDelta implements ImageChanges {
   #replayTopic({ name, topicId }: internal.TopicRecord): void {
     assert(!this.#topics.idsByName.has(name), 'topic names must be unique', { name });
     assert(!this.#topics.byId.has(topicId), 'topic ids must be unique', { topicId });
+    this.#index.catchUp();
     const topic: TopicImage = { id: topicId, name, partitions: [] };
     const key = collisionKey(name);
     const other = key === undefined ? undefined : this.#topics.namesByCollisionKey.get(key);
@@ -242,6 +243,7 @@ export class MetadataDelta implements ImageChanges {
   #replayRemoveTopic({ topicId }: internal.RemoveTopicRecord): void {
     const { name, partitions } = this.#draft(topicId);
     for (const partition of partitions) this.#index.count(topicId, partition, -1);
+    this.#index.reassigned(topicId, []);
     const key = collisionKey(name);
     this.#topics = new TopicsImage(
       this.#topics.byId.delete(topicId),
@@ -288,6 +290,7 @@ export class MetadataDelta implements ImageChanges {
           ...mirrorPartitionOf(mirror),
         };
     partitions.push(this.#indexed(record.topicId, whole));
+    this.#index.reassigned(record.topicId, partitions);
   }
 
   #replayPartitionChange(record: internal.PartitionChangeRecord): void {
@@ -326,6 +329,7 @@ export class MetadataDelta implements ImageChanges {
     if (uncleanLeaderEpoch !== undefined) next = { ...next, uncleanLeaderEpoch };
     this.#index.count(record.topicId, partition, -1);
     partitions[record.partition] = this.#indexed(record.topicId, next);
+    if (record.replicas !== undefined) this.#index.reassigned(record.topicId, partitions);
   }
 
   /** Adds a new state to the index, and returns the object to store for it. */

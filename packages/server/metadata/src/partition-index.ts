@@ -3,6 +3,7 @@
  * MetadataDelta updates it with every record, so reading it never scans the cluster. Like the image, it is immutable.
  */
 import { PersistentMap } from './persistent-map.js';
+import { replicaTableOf, searchReplicaTable } from './replica-table.js';
 import { NO_LEADER } from './topic-image.js';
 import type { PartitionImage, TopicImage } from './topic-image.js';
 
@@ -74,6 +75,8 @@ interface Contents {
   /** Only the topics that have a partition in some condition. */
   readonly byTopic: PersistentMap<string, Counts>;
   readonly byBroker: PersistentMap<number, BrokerPartitions>;
+  /** By topic id. */
+  readonly replicaTables: PersistentMap<string, string>;
 }
 
 const NO_CONTENTS: Contents = {
@@ -81,13 +84,17 @@ const NO_CONTENTS: Contents = {
   totals: NO_COUNTS,
   byTopic: PersistentMap.empty(),
   byBroker: PersistentMap.empty(),
+  replicaTables: PersistentMap.empty(),
 };
 
 export class PartitionIndex {
   /** Builds the index by a scan, for topics that no delta has produced. */
   static of(topics: PersistentMap<string, TopicImage>): PartitionIndex {
     const update = new PartitionIndexUpdate(NO_CONTENTS);
-    for (const { id, partitions } of topics.values()) for (const state of partitions) update.count(id, state, 1);
+    for (const { id, partitions } of topics.values()) {
+      for (const state of partitions) update.count(id, state, 1);
+      update.reassigned(id, partitions);
+    }
     return update.finish(topics);
   }
 
@@ -139,15 +146,17 @@ export class PartitionIndex {
     return numbers;
   }
 
-  /**
-   * The partitions with a replica on the broker. This one scans, at about 10 ms for a million partitions, because a list
-   * for each broker would take more memory than the image.
-   */
+  /** The numbers of the topic's partitions that have a replica on the broker, in ascending order. */
+  numbersOn({ id, partitions }: TopicImage, brokerId: number): number[] {
+    return searchReplicaTable(this.contents.replicaTables.get(id) ?? '', partitions, brokerId);
+  }
+
+  /** The partitions with a replica on the broker. It visits every topic, but no other partition. */
   *partitionsOn(brokerId: number): Generator<PartitionAt, void, undefined> {
     let remaining = this.ofBroker(brokerId).replicas;
     for (const topic of this.topics.values()) {
       if (remaining === 0) return;
-      for (const number of numbersOn(topic, brokerId)) {
+      for (const number of this.numbersOn(topic, brokerId)) {
         remaining--;
         yield { topic, number, partition: topic.partitions[number] as PartitionImage };
       }
@@ -159,24 +168,19 @@ export class PartitionIndex {
   }
 }
 
-function numbersOn({ partitions }: TopicImage, brokerId: number): number[] {
-  const numbers: number[] = [];
-  partitions.forEach(({ replicas }, number) => {
-    for (const id of replicas) if (id === brokerId) numbers.push(number);
-  });
-  return numbers;
-}
-
 /** Collects the changes of one delta. */
 export class PartitionIndexUpdate {
   #partitions: number;
   readonly #totals: number[];
   readonly #topics = new Map<string, number[]>();
   readonly #brokers = new Map<number, Tally>();
+  readonly #reassigned = new Map<string, readonly PartitionImage[]>();
+  #replicaTables: Contents['replicaTables'];
 
   constructor(private readonly base: Contents) {
     this.#partitions = base.partitions;
     this.#totals = [...base.totals];
+    this.#replicaTables = base.replicaTables;
   }
 
   get size(): number {
@@ -202,13 +206,34 @@ export class PartitionIndexUpdate {
     }
   }
 
+  /** Notes that the topic's replicas change. `partitions` is read later, and is empty for a deleted topic. */
+  reassigned(topicId: string, partitions: readonly PartitionImage[]): void {
+    this.#reassigned.set(topicId, partitions);
+  }
+
+  /** Does the work that `reassigned` has left. Otherwise the end of a snapshot would have to do it for all topics. */
+  catchUp(): void {
+    for (const [id, partitions] of this.#reassigned) {
+      const tables = this.#replicaTables;
+      this.#replicaTables = partitions.length === 0 ? tables.delete(id) : tables.set(id, replicaTableOf(partitions));
+    }
+    this.#reassigned.clear();
+  }
+
   finish(topics: PersistentMap<string, TopicImage>): PartitionIndex {
+    this.catchUp();
     let { byTopic, byBroker } = this.base;
     for (const [id, counts] of this.#topics)
       byTopic = counts.some((count) => count !== 0) ? byTopic.set(id, counts) : byTopic.delete(id);
     for (const [id, tally] of this.#brokers)
       byBroker = tally.replicas === 0 ? byBroker.delete(id) : byBroker.set(id, tally);
-    return new PartitionIndex(topics, { partitions: this.#partitions, totals: this.#totals, byTopic, byBroker });
+    return new PartitionIndex(topics, {
+      partitions: this.#partitions,
+      totals: this.#totals,
+      byTopic,
+      byBroker,
+      replicaTables: this.#replicaTables,
+    });
   }
 
   #countConditions(topicId: string, conditions: number, sign: number): void {

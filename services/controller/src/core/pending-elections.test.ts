@@ -45,7 +45,14 @@ test('a slice also limits the partitions that it skips', () => {
   const core = clusterOf(1);
   core.writeTopic('large', ...Array.from({ length: 1_000 }, () => [1, 2]));
   failOver(core);
-  expect(core.finishElections()).toEqual(Array.from({ length: 10 }, () => 0));
+  expect(core.finishElections()).toEqual(Array.from({ length: 42 }, () => 0));
+});
+
+test('fencing one broker does not visit the partitions of the others', () => {
+  const core = clusterOf(PARTITIONS);
+  core.writeTopic('large', ...Array.from({ length: 2_000 }, () => [2, 3]));
+  expire(core, 1);
+  expect(core.cluster.hasPendingElections).toBe(false);
 });
 
 test('a broker that returns to a healthy cluster causes no scan', () => {

@@ -15,7 +15,7 @@ import type { PartitionElections } from './leader-election.js';
 import { isReassigning } from './partition-change.js';
 
 /** Skipping this many partitions takes about as long as changing one. */
-const SKIPS_PER_CHANGE = 100;
+const SKIPS_PER_CHANGE = 25;
 
 export class PendingElections {
   /** By topic id, in the order of their turns: the first partition that remains. */
@@ -37,10 +37,20 @@ export class PendingElections {
   /** Re-evaluates at most `size` partitions, and returns their changes. */
   takeSlice(elections: PartitionElections, size: number): Unit[] {
     const units: Unit[] = [];
+    const { topics } = elections.image;
+    const [soleBroker] = this.#brokers !== 'all' && this.#brokers.size === 1 ? this.#brokers : [];
     let budget = size * SKIPS_PER_CHANGE;
     for (const [topicId, first] of this.#topics) {
-      const topic = elections.image.topics.withId(topicId);
-      for (let number = first; topic !== undefined && number < topic.partitions.length; number++) {
+      const topic = topics.withId(topicId);
+      if (topic === undefined) {
+        this.#topics.delete(topicId);
+        continue;
+      }
+      // One broker has few of the partitions, and the index finds them. Several have many.
+      const numbers = soleBroker === undefined ? undefined : topics.index.numbersOn(topic, soleBroker);
+      for (let at = numbers === undefined ? first : 0; at < (numbers ?? topic.partitions).length; at++) {
+        const number = numbers?.[at] ?? at;
+        if (number < first) continue;
         if (budget <= 0) {
           this.#topics.set(topicId, number);
           return units;

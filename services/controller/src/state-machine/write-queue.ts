@@ -24,7 +24,7 @@ import { encodeCommand, packUnits } from './raft-command.js';
 import { RecentChanges } from './recent-changes.js';
 
 /** Work that decisions have left, and that no request waits for. */
-export interface Backlog {
+interface Backlog {
   isPending(): boolean;
   decideSlice(image: MetadataImage): Decision<void>;
   /** Decided slices were not committed. */
