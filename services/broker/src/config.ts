@@ -410,6 +410,10 @@ export const brokerConfig = defineConfig(
       default: 128 * MiB,
       doc: 'Approximate size limit in bytes of the write-ahead journal of each log directory, on disk and in memory. All partitions of the directory share its syncs. With more than 512 partitions in use, the limit grows in proportion, up to three times this value. 0 disables it, and each partition syncs for itself.',
     }),
+    'barnabas.log.shared.files.enable': key(boolean(), {
+      default: true,
+      doc: "Keep large batches in the files that a log directory's partitions share, instead of writing them again to each partition. Requires storage.version 4. Disable it on rotating disks, where reading old records from these files is slow. The broker then moves existing batches to their partitions in the background.",
+    }),
     'barnabas.log.min.free.bytes': key(long({ min: -1 }), {
       default: -1,
       doc: 'Free space to reserve on the disk of each log directory, because deleting data needs some space first. -1 reserves 5% of the disk, between 32 MiB and 1 GiB, but no more than 20% of a small disk.',

@@ -9,7 +9,7 @@ import { codeOf, toStoreError } from './level-errors.js';
 import { setAside } from './quarantine-files.js';
 import type { ValueFile, ValueFiles } from '../api/key-value-store.js';
 import { syncFile } from './write-ahead-files.js';
-import { isValueFile } from './value-file-names.js';
+import { isExtentsFile, isValueFile, sharedIdOf } from './value-file-names.js';
 
 /** Linux writes and syncs in one call. */
 const HAS_DSYNC = process.platform === 'linux';
@@ -25,7 +25,7 @@ export class DiskValueFiles implements ValueFiles {
       if (['ENOENT', 'ENOTDIR'].includes(codeOf(error))) return [];
       throw toStoreError(error, this.location);
     });
-    return names.filter(isValueFile);
+    return names.filter((name) => isValueFile(name) || isExtentsFile(name) || sharedIdOf(name) !== undefined);
   }
 
   async create(name: string): Promise<ValueFile> {

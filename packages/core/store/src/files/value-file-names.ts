@@ -15,6 +15,18 @@ export const BEFORE_DATABASE = 0;
 
 export const isValueFile = (name: string): boolean => NAME.test(name);
 
+const EXTENTS = '.extents';
+/** See extents.ts. */
+export const extentsNameOf = (valueFile: string): string => `${valueFile}${EXTENTS}`;
+export const isExtentsFile = (name: string): boolean =>
+  name.endsWith(EXTENTS) && isValueFile(name.slice(0, -EXTENTS.length));
+
+/** The directory of the shared files, next to the stores that use them. */
+export const SHARED_DIRECTORY = 'shared';
+export const sharedNameOf = (id: number): string => `${String(id).padStart(15, '0')}.shared`;
+export const sharedIdOf = (name: string): number | undefined =>
+  /^\d{15}\.shared$/.test(name) ? Number.parseInt(name, 10) : undefined;
+
 export function nameOf(number: number, firstKey: Uint8Array): ValueFileName {
   const key = Buffer.from(firstKey);
   return { name: `${String(number).padStart(10, '0')}-${key.toString('hex')}.values`, number, firstKey: key };

@@ -7,8 +7,9 @@ import { constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { copyFile, mayBlockOn, readdir, rm, stat, utimes } from '@barnabas/common/disk-io';
 import { syncPath } from '@barnabas/common/file-sync';
+import type { CompleteCopy } from '../api/key-value-store.js';
 import { codeOf } from './level-errors.js';
-import { isValueFile } from './value-file-names.js';
+import { isExtentsFile, isValueFile } from './value-file-names.js';
 
 /**
  * Syncs every log file of a database. A log file that vanishes meanwhile has become a table, which
@@ -35,8 +36,13 @@ export const isOwn = (name: string): boolean => name === 'LOCK' || name === 'LOG
  * Updates `to` with a database's files, syncs them, and returns the bytes copied. Finished tables already in `to` are
  * kept. A running owner may remove files meanwhile, so the copy is complete only if the database is closed.
  */
-export async function updateCopy(from: string, to: string, signal?: AbortSignal): Promise<number> {
-  const names = (await readdir(from)).filter((name) => !isOwn(name));
+export async function updateCopy(
+  from: string,
+  to: string,
+  signal?: AbortSignal,
+  complete?: CompleteCopy,
+): Promise<number> {
+  const names = (await readdir(from)).filter((name) => !isOwn(name) && !isExtentsFile(name));
   for (const name of await readdir(to)) if (!names.includes(name)) await rm(join(to, name), { force: true });
   let copied = 0;
   for (const name of names) {
@@ -54,6 +60,7 @@ export async function updateCopy(from: string, to: string, signal?: AbortSignal)
       },
     );
     if (!isPresent) continue;
+    if (isValueFile(name)) await complete?.(name);
     await utimes(target, new Date(file.changedMs), new Date(file.changedMs));
     await syncFile(target, 'all');
     copied += file.size;

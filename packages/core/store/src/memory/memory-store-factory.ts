@@ -3,7 +3,8 @@ import { createHash } from 'node:crypto';
 import type { Random } from '@barnabas/common';
 import { StoreError } from '../api/errors.js';
 import { MemoryDisk, MemoryStore } from './memory-store.js';
-import type { JournalFile, JournalFiles, OpenOptions, Disk, ValueFiles } from '../api/key-value-store.js';
+import { isExtentsFile } from '../files/value-file-names.js';
+import type { CompleteCopy, JournalFile, JournalFiles, OpenOptions, Disk, ValueFiles } from '../api/key-value-store.js';
 import { MemoryValueFiles } from './memory-value-files.js';
 import type { ChangeDisk } from './memory-value-files.js';
 
@@ -67,9 +68,13 @@ export class MemoryStoreFactory implements Disk {
     this.#disks.delete(from);
   }
 
-  async copy(from: string, to: string): Promise<number> {
+  async copy(from: string, to: string, _signal?: AbortSignal, complete?: CompleteCopy): Promise<number> {
     const disk = this.#diskToOpen(from, false);
-    this.#disks.set(to, disk.copy());
+    const copy = disk.copy();
+    this.#disks.set(to, copy);
+    const extents = [...copy.valueFiles.keys()].filter(isExtentsFile);
+    for (const name of extents) copy.valueFiles.delete(name);
+    if (extents.length > 0) for (const name of copy.valueFiles.keys()) await complete?.(name);
     return disk.sizeInBytes;
   }
 

@@ -34,7 +34,7 @@ export function findJournalOf(
   factory: ValueFileStores,
   { limits, memory, moreDirectories = [] }: LogManagerOptions,
 ): Promise<FoundJournal> {
-  const { journalBytes, maxJournaledBytes, minJournaledWrites } = { ...DEFAULT_LOG_LIMITS, ...limits };
+  const { journalBytes, maxJournaledBytes, minJournaledWrites, sharing } = { ...DEFAULT_LOG_LIMITS, ...limits };
   const { totalBytes = Infinity } = factory.below.diskNow(directory) ?? {};
   const budgetBytes = (memory.limitBytes * MAX_BUDGET_SHARE) / (1 + moreDirectories.length);
   const maxGrownBytes = Math.floor(Math.min(totalBytes * MAX_JOURNAL_SHARE, budgetBytes));
@@ -43,6 +43,7 @@ export function findJournalOf(
     maxGrownBytes,
     maxPutBytes: maxJournaledBytes,
     minAppends: minJournaledWrites,
+    sharing,
   });
 }
 
@@ -103,7 +104,14 @@ export async function beginJournal(
 ): Promise<JournaledStores> {
   const { directory, logger, clock, mayUseValueFiles = () => true, mayUseJournalLedger = () => true } = options;
   const limits = { ...DEFAULT_LOG_LIMITS, ...options.limits };
-  let reportedAtMs = -Infinity;
+  const reporter = (message: string, action: string): ((error: unknown) => void) => {
+    let reportedAtMs = -Infinity;
+    return (error) => {
+      if (clock.monotonic() - reportedAtMs < REPORT_INTERVAL_MS) return;
+      reportedAtMs = clock.monotonic();
+      logger.error(message, { directory, error, action });
+    };
+  };
   const ledger = {
     entries: await checkpoints.readJournalLedger(),
     isAllowed: mayUseJournalLedger,
@@ -119,15 +127,15 @@ export async function beginJournal(
     isAllowed: mayUseValueFiles,
     ...owner,
     memory: options.memory,
-    onJournalFailed: (error) => {
-      if (clock.monotonic() - reportedAtMs < REPORT_INTERVAL_MS) return;
-      reportedAtMs = clock.monotonic();
-      logger.error('Failed to write or remove a journal file', {
-        directory,
-        error,
-        action: 'check the disk; no records are lost, but writes are slower while each log syncs separately',
-      });
-    },
+    mayShare: options.mayUseSharedFiles,
+    onJournalFailed: reporter(
+      'Failed to write or remove a journal file',
+      'check the disk; no records are lost, but writes are slower while each log syncs separately',
+    ),
+    onCleanupFailed: reporter(
+      'Failed to remove deleted records from the shared files of a log directory',
+      'check the disk and the permissions of its directories; no records are lost, and the broker retries',
+    ),
   };
   return journal.begin(environment, ledger, (report) => recordLosses(report, checkpoints, options));
 }

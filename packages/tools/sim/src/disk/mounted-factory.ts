@@ -1,6 +1,14 @@
 /** Opens the stores of a simulated disk for one process. Every call is a separate event. */
 import { FailureLatch } from '@barnabas/store';
-import type { DiskSpace, JournalFiles, KeyValueStore, OpenOptions, Disk, ValueFiles } from '@barnabas/store';
+import type {
+  CompleteCopy,
+  DiskSpace,
+  JournalFiles,
+  KeyValueStore,
+  OpenOptions,
+  Disk,
+  ValueFiles,
+} from '@barnabas/store';
 import type { Scope } from '../kernel/scheduler.js';
 import { MountedJournal } from './mounted-journal.js';
 import { MountedStore } from './mounted-store.js';
@@ -64,9 +72,9 @@ export class MountedFactory implements Disk {
     await this.disk.files.rename(from, to);
   }
 
-  async copy(from: string, to: string): Promise<number> {
+  async copy(from: string, to: string, signal?: AbortSignal, complete?: CompleteCopy): Promise<number> {
     await this.scope.delay(this.disk.writeMs(), `disk copy ${from}`);
-    return this.disk.files.copy(from, to);
+    return this.disk.files.copy(from, to, signal, complete);
   }
 
   async sizeOf(location: string): Promise<number> {

@@ -5,10 +5,17 @@
  * that lists its files proves that, because such a release cannot join a cluster that allows the ledger. Otherwise the
  * journal relies on a stamp of the store that locks the directory, which changes each time that store is opened.
  */
-import { basename, dirname, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { assert } from '@barnabas/common';
+import { SHARED_DIRECTORY, sharedNameOf } from '../../files/value-file-names.js';
 import { MemoryStoreFactory } from '../../memory/memory-store-factory.js';
-import type { JournalFiles, KeyValueStore, StoreFactory, StoreOperation } from '../../api/key-value-store.js';
+import type {
+  JournalFiles,
+  KeyValueStore,
+  StoreFactory,
+  StoreOperation,
+  ValueFiles,
+} from '../../api/key-value-store.js';
 import { OPENING, readJournal } from './journal-content.js';
 import type { JournalContent } from './journal-content.js';
 import { filesIn, JournalLedger } from './journal-ledger.js';
@@ -18,6 +25,7 @@ import type { JournalLosses } from './journal-losses.js';
 import type { JournalEnvironment, JournalOptions } from './journaled-stores.js';
 import { JournaledStores } from './journaled-stores.js';
 import { StoreLayer } from '../store-layer.js';
+import { readWhole, undefinedIfMissing } from '../3-value-files/sparse-value-files.js';
 import type { ValueFileStores } from '../3-value-files/value-file-stores.js';
 
 /** What is wrong with the journal that the previous process left. */
@@ -52,8 +60,9 @@ export async function findJournal(
   options: JournalOptions,
 ): Promise<FoundJournal> {
   const files = factory.below.journalFiles(directory);
+  const sharedFiles = factory.below.valueFiles(join(directory, SHARED_DIRECTORY));
   // Released once the stores have copied it.
-  let content: JournalContent | undefined = await readJournal(files, await factory.below.stampOf(lock));
+  let content: JournalContent | undefined = await readJournal(files, await factory.below.stampOf(lock), sharedFiles);
   const isEnabled = options.maxBytes > 0 || content.files.length > 0;
   const stamp = async (): Promise<string> => (await factory.below.stampOf(lock)) ?? '';
   let stores: JournaledStores | undefined;
@@ -76,7 +85,7 @@ export async function findJournal(
         const found = { files, content, ledger, nextFile: 1, isEnabled };
         return new JournaledStores(factory, directory, found, options, environment);
       }
-      const report = await inspect(files, content, ledgerStore.entries);
+      const report = await inspect(files, sharedFiles, content, ledgerStore.entries);
       await onReport(report);
       const ledger = new JournalLedger(ledgerStore);
       for (const name of report.damage.keys()) {
@@ -106,11 +115,16 @@ export async function findJournal(
   };
 }
 
-async function inspect(files: JournalFiles, content: JournalContent, ledger: LedgerEntries): Promise<JournalReport> {
+async function inspect(
+  files: JournalFiles,
+  sharedFiles: ValueFiles,
+  content: JournalContent,
+  ledger: LedgerEntries,
+): Promise<JournalReport> {
   const isOutdated = content.hasOtherStamp && filesIn(ledger).size === 0;
   const losses = findLosses(content, ledger);
   const setAside: string[] = [];
-  for (const { name, hasUnusableBytes, intactBytes, correctedBits, stores } of content.files) {
+  for (const { name, hasUnusableBytes, intactBytes, correctedBits, stores, sharedFile } of content.files) {
     const isIgnored = isOutdated && [...stores].some((store) => content.puts.has(store));
     const isDamaged = isIgnored || correctedBits > 0 || losses.damage.has(name);
     if (!isDamaged && !hasUnusableBytes) continue;
@@ -120,6 +134,10 @@ async function inspect(files: JournalFiles, content: JournalContent, ledger: Led
       ? files.setAside(`${name}.whole`, bytes)
       : files.setAside(`${name}.tail`, bytes.subarray(intactBytes)));
     if (copy !== undefined) setAside.push(copy);
+    if (!isDamaged || sharedFile === undefined) continue;
+    const values = await readWhole(sharedFiles, sharedNameOf(sharedFile)).catch(undefinedIfMissing);
+    const copyOfValues = values && (await files.setAside(`${sharedNameOf(sharedFile)}.whole`, values));
+    if (copyOfValues !== undefined) setAside.push(copyOfValues);
   }
   const correctedBits = content.files.reduce((sum, file) => sum + file.correctedBits, 0);
   return { ...losses, ...(isOutdated && { suspects: [...content.puts.keys()] }), isOutdated, correctedBits, setAside };
@@ -137,7 +155,7 @@ export function withJournal(factory: ValueFileStores, lock: string): StoreFactor
     const files = factory.below.journalFiles(directory);
     // The journal first: a running broker moves puts from there to the database.
     const stamp = await factory.below.stampOf(`${directory}/${lock}`);
-    const content = await readJournal(files, stamp);
+    const content = await readJournal(files, stamp, factory.below.valueFiles(join(directory, SHARED_DIRECTORY)));
     // Until its first flush, a store is only an empty directory.
     const isEmpty = stamp !== undefined && (await factory.below.fingerprintOf(location).catch(() => undefined)) === '';
     const copy = await (isEmpty ? new MemoryStoreFactory().open(location) : factory.openReadOnly(location));

@@ -6,10 +6,13 @@
  * journal-losses.ts decides what the damage costs.
  */
 import { withoutFlips } from '../../files/crc-bit-repair.js';
-import type { Entry, JournalFiles } from '../../api/key-value-store.js';
+import type { Entry, JournalFiles, ValueFiles } from '../../api/key-value-store.js';
+import { verified } from '../../files/extents.js';
+import { sharedNameOf } from '../../files/value-file-names.js';
 import { isZero } from '../../files/torn-writes.js';
 import { readLog, soleDataOf } from '../../files/write-ahead-log.js';
 import type { Fault } from '../../files/write-ahead-log.js';
+import { readWhole, undefinedIfMissing } from '../3-value-files/sparse-value-files.js';
 import { decodeJournalRecord, decodePutsHead } from './journal-records.js';
 import type { JournalRecord } from './journal-records.js';
 
@@ -22,6 +25,8 @@ export interface FoundFile {
   /** The sequence of its last puts record, or -1. */
   readonly lastSequence: number;
   readonly stores: ReadonlySet<string>;
+  /** The id of the shared file that has its large values. */
+  readonly sharedFile: number | undefined;
 }
 
 /** Unreadable bytes. They are 'torn' if they can be the file's last write, which was then never acknowledged. */
@@ -31,6 +36,8 @@ export interface Hole {
   readonly reason: string;
   /** Set if the hole is a single record whose head says that it held puts. */
   readonly lostPuts?: { readonly sequence: number; readonly store: string } | undefined;
+  /** The record is intact, but the shared file has lost a value of it. */
+  readonly isInSharedFile?: boolean;
 }
 
 export type JournalEvent = JournalRecord | Hole;
@@ -41,6 +48,8 @@ interface ReadFile extends FoundFile {
   /** The position of its first hole, or its size. */
   readonly intactBytes: number;
   readonly correctedBits: number;
+  /** The size of its values in the shared file. */
+  readonly sharedBytes: number;
   /** Whether it has data that cannot be replayed. */
   readonly hasUnusableBytes: boolean;
 }
@@ -67,7 +76,11 @@ export interface JournalContent {
 }
 
 /** `stamp` is the stamp of the store whose lock guards the journal, taken before that store is opened. */
-export async function readJournal(files: JournalFiles, stamp: string | undefined): Promise<JournalContent> {
+export async function readJournal(
+  files: JournalFiles,
+  stamp: string | undefined,
+  sharedFiles?: ValueFiles,
+): Promise<JournalContent> {
   const names = await files.list();
   const found: ReadFile[] = [];
   for (const name of names) if (name !== OPENING) found.push(parseFile(name, await files.read(name)));
@@ -81,6 +94,11 @@ export async function readJournal(files: JournalFiles, stamp: string | undefined
     if (event.kind !== 'settled') continue;
     settled.set(event.store, Math.max(event.below, settled.get(event.store) ?? 0));
     nextSequence = Math.max(nextSequence, event.below);
+  }
+  for (const [index, file] of found.entries()) {
+    if (file.sharedFile === undefined || sharedFiles === undefined) continue;
+    const shared = await readWhole(sharedFiles, sharedNameOf(file.sharedFile)).catch(undefinedIfMissing);
+    found[index] = withSharedValues(file, sharedNameOf(file.sharedFile), shared ?? Buffer.alloc(0), settled);
   }
   const puts = new Map<string, FoundPuts[]>();
   const unsyncedSettled: { readonly store: string; readonly below: number }[] = [];
@@ -98,6 +116,37 @@ export async function readJournal(files: JournalFiles, stamp: string | undefined
   const hasOtherStamp =
     beginStamp !== undefined && stamp !== undefined && beginStamp !== stamp && !names.includes(OPENING);
   return { files: found, puts, unsyncedSettled, nextSequence, hasOtherStamp };
+}
+
+/**
+ * Resolves the references of unsettled puts. A record with a lost value becomes a hole. If the value is cut off, that
+ * also holds for a settled record, because its store could take the missing bytes for a torn write.
+ */
+function withSharedValues(
+  file: ReadFile,
+  name: string,
+  shared: Buffer,
+  settled: ReadonlyMap<string, number>,
+): ReadFile {
+  let { correctedBits } = file;
+  const events = file.events.map((event): JournalEvent => {
+    if (event.kind !== 'puts') return event;
+    const isSettled = event.sequence < (settled.get(event.store) ?? 0);
+    const puts: Entry[] = [];
+    for (const { key, value, reference } of event.puts) {
+      const stored = reference === undefined ? value : shared.subarray(reference.at, reference.at + reference.length);
+      const isCutOff = stored.length < (reference?.length ?? 0);
+      const intact = reference === undefined || isSettled || isCutOff ? stored : verified(stored, reference.crc32c);
+      if (isCutOff || intact === undefined) {
+        const reason = `the value at byte ${reference?.at} of ${name} is ${isCutOff ? 'missing' : 'corrupt'}`;
+        return { kind: 'damaged', from: file.bytes, reason, lostPuts: event, isInSharedFile: true };
+      }
+      if (intact !== stored) correctedBits++;
+      puts.push({ key, value: intact });
+    }
+    return isSettled ? event : { ...event, puts };
+  });
+  return { ...file, events, correctedBits };
 }
 
 function parseFile(name: string, stored: Buffer): ReadFile {
@@ -131,8 +180,11 @@ function parseFile(name: string, stored: Buffer): ReadFile {
     .sort((a, b) => a.at - b.at)
     .map(({ event }): JournalEvent => event);
   const puts = events.filter((event) => event.kind === 'puts');
+  const references = puts.flatMap((record) => record.puts.flatMap(({ reference }) => reference ?? []));
   return {
     name,
+    sharedFile: references[0]?.file,
+    sharedBytes: references.reduce((sum, { length }) => sum + length, 0),
     bytes: bytes.length,
     lastSequence: puts.at(-1)?.sequence ?? -1,
     stores: new Set(puts.map(({ store }) => store)),

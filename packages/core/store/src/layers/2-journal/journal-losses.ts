@@ -56,11 +56,12 @@ export function findLosses({ files }: Pick<JournalContent, 'files'>, ledger: Led
 }
 
 function affectedBy(
-  { lostPuts }: Hole,
+  { lostPuts, isInSharedFile }: Hole,
   before: readonly JournalEvent[],
   after: readonly JournalEvent[],
   stores: readonly string[],
 ): Iterable<string> {
+  if (isInSharedFile === true && lostPuts !== undefined) return [lostPuts.store];
   const previous = before.findLast((event) => event.kind === 'puts')?.sequence;
   const next = after.find((event) => event.kind === 'puts')?.sequence;
   if (previous !== undefined && next === previous + 1) return [];

@@ -5,15 +5,26 @@
  *   puts     2, append, sequence, store, (key, value) …    one append to a store
  *   settled  3, append, below, store                       the store has synced its puts with lower sequences
  *   end      4, append                                     the last record of a file
+ *   shared   5, append, sequence, store, (key, 0, value or key, 1, reference) …    like puts
+ *
+ * A reference locates a value in the journal file's shared file: its id, the position, uint32 length and uint32 CRC32C.
  *
  * `append` is the file position at which the write that contains the record began; everything before it was synced by
  * then. The kind is one byte, numbers are uint48, and strings and bytes have a uint32 length prefix; all big-endian.
  */
-import type { Entry, StoreOperation } from '../../api/key-value-store.js';
+import type { Entry, SharedPlace, StoreOperation } from '../../api/key-value-store.js';
+
+export interface Reference extends SharedPlace {
+  readonly length: number;
+  readonly crc32c: number;
+}
+
+/** The value is empty if there is a reference. */
+export type JournalEntry = Entry & { readonly reference?: Reference };
 
 export type JournalRecord = { readonly append: number } & (
   | { readonly kind: 'begin'; readonly stamp: string }
-  | { readonly kind: 'puts'; readonly sequence: number; readonly store: string; readonly puts: readonly Entry[] }
+  | { readonly kind: 'puts'; readonly sequence: number; readonly store: string; readonly puts: readonly JournalEntry[] }
   | { readonly kind: 'settled'; readonly below: number; readonly store: string }
   | { readonly kind: 'end' }
 );
@@ -22,6 +33,9 @@ const BEGIN = 1;
 const PUTS = 2;
 const SETTLED = 3;
 const END = 4;
+const SHARED = 5;
+const [INLINE, REFERENCED] = [0, 1];
+const REFERENCE_BYTES = 20;
 const NUMBER_BYTES = 6;
 const LENGTH_BYTES = 4;
 const APPEND_AT = 1;
@@ -29,9 +43,18 @@ const APPEND_AT = 1;
 /** A record to be written. Its `append` position is known only when its write begins. */
 export type NewRecord =
   | { readonly kind: 'begin'; readonly stamp: Buffer }
-  | { readonly kind: 'puts'; readonly sequence: number; readonly store: Buffer; readonly puts: readonly Put[] }
+  | NewPuts
   | { readonly kind: 'settled'; readonly below: number; readonly store: Buffer }
   | { readonly kind: 'end' };
+
+export interface NewPuts {
+  readonly kind: 'puts';
+  readonly sequence: number;
+  readonly store: Buffer;
+  readonly puts: readonly Put[];
+  /** By the index of the put. Set before the record is written, if any of its values went to the shared file. */
+  references?: (Reference | undefined)[];
+}
 
 export type Put = Extract<StoreOperation, { readonly type: 'put' }>;
 
@@ -43,7 +66,12 @@ export function encodedBytes(record: NewRecord): number {
   if (record.kind === 'begin') return HEAD_BYTES + LENGTH_BYTES + record.stamp.length;
   let bytes = HEAD_BYTES + NUMBER_BYTES + LENGTH_BYTES + record.store.length;
   if (record.kind === 'settled') return bytes;
-  for (const { key, value } of record.puts) bytes += 2 * LENGTH_BYTES + key.length + value.length;
+  const { puts, references } = record;
+  puts.forEach(({ key, value }, index) => {
+    bytes += LENGTH_BYTES + key.length;
+    bytes += references?.[index] === undefined ? LENGTH_BYTES + value.length : REFERENCE_BYTES;
+  });
+  if (references !== undefined) bytes += puts.length;
   return bytes;
 }
 
@@ -57,9 +85,21 @@ export function encodeJournalRecord(record: NewRecord, append: number, target: B
     end = writeSized(record.store, target, end);
   }
   if (record.kind === 'puts') {
-    for (const { key, value } of record.puts) end = writeSized(value, target, writeSized(key, target, end));
+    const { puts, references } = record;
+    if (references !== undefined) target[0] = SHARED;
+    puts.forEach(({ key, value }, index) => {
+      const reference = references?.[index];
+      end = writeSized(key, target, end);
+      if (references !== undefined) target[end++] = reference === undefined ? INLINE : REFERENCED;
+      end = reference === undefined ? writeSized(value, target, end) : writeReference(reference, target, end);
+    });
   }
   return target.subarray(0, end);
+}
+
+function writeReference({ file, at, length, crc32c }: Reference, target: Buffer, start: number): number {
+  const end = target.writeUIntBE(at, target.writeUIntBE(file, start, NUMBER_BYTES), NUMBER_BYTES);
+  return target.writeUInt32BE(crc32c, target.writeUInt32BE(length, end));
 }
 
 function writeSized(bytes: Uint8Array, target: Buffer, at: number): number {
@@ -77,11 +117,16 @@ export function decodeJournalRecord(record: Buffer): JournalRecord | undefined {
       const stamp = reader.bytes().toString();
       return reader.isWhole ? { kind: 'begin', append, stamp } : undefined;
     }
-    case PUTS: {
+    case PUTS:
+    case SHARED: {
       const sequence = reader.number();
       const store = reader.bytes().toString();
-      const puts: Entry[] = [];
-      while (reader.hasMore) puts.push({ key: reader.bytes(), value: reader.bytes() });
+      const puts: JournalEntry[] = [];
+      while (reader.hasMore) {
+        const key = reader.bytes();
+        if (kind === PUTS || reader.byte() === INLINE) puts.push({ key, value: reader.bytes() });
+        else puts.push({ key, value: Buffer.alloc(0), reference: reader.reference() });
+      }
       return reader.isWhole ? { kind: 'puts', append, sequence, store, puts } : undefined;
     }
     case SETTLED: {
@@ -101,7 +146,7 @@ export function decodePutsHead(record: Buffer): { readonly sequence: number; rea
   const reader = new Reader(record);
   const [kind, , sequence] = [reader.byte(), reader.number(), reader.number()];
   const store = reader.bytes().toString();
-  return kind === PUTS && reader.hasMore ? { sequence, store } : undefined;
+  return (kind === PUTS || kind === SHARED) && reader.hasMore ? { sequence, store } : undefined;
 }
 
 /** A read past the end returns an empty value and marks the record as invalid. */
@@ -124,9 +169,13 @@ class Reader {
     return this.#take(1).at(0) ?? 0;
   }
 
-  number(): number {
-    const bytes = this.#take(NUMBER_BYTES);
-    return this.#hasFailed ? 0 : bytes.readUIntBE(0, NUMBER_BYTES);
+  number(size = NUMBER_BYTES): number {
+    const bytes = this.#take(size);
+    return this.#hasFailed ? 0 : bytes.readUIntBE(0, size);
+  }
+
+  reference(): Reference {
+    return { file: this.number(), at: this.number(), length: this.number(4), crc32c: this.number(4) };
   }
 
   bytes(): Buffer {

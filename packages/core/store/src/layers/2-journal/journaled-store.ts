@@ -280,7 +280,9 @@ export class JournaledStore implements KeyValueStore {
     if (this.failure !== undefined) throw this.failure;
     if (this.pending.length === 0) return;
     await this.backlog.settle(async () => {
-      for (let left = this.pending.length; left > 0; ) {
+      let left = this.pending.length;
+      if (this.backlog.placing !== undefined) await this.backlog.placing;
+      while (left > 0) {
         const { puts, beginsStretch } = this.pending.slice(0, left, SLICE_BYTES);
         await this.#appendSynced(puts, beginsStretch, MAX_CLOSED_FLUSH_BYTES);
         this.pending.drop(puts.length);

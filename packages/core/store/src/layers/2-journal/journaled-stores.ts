@@ -15,11 +15,13 @@ import { FlushSchedule } from './flush-schedule.js';
 import type { FoundFile } from './journal-content.js';
 import type { JournalLedger } from './journal-ledger.js';
 import { Journal } from './journal.js';
-import type { JournalParts } from './journal.js';
+import type { JournalEvents, JournalParts } from './journal.js';
 import { JournaledStore } from './journaled-store.js';
 import type { JournaledStoreParts, NewSeal, Seal } from './journaled-store.js';
 import { ChunkPool } from './pending-puts.js';
+import type { SharingOptions } from './shared-writer.js';
 import { StoreLayer } from '../store-layer.js';
+import { SharedFiles } from '../3-value-files/shared-files.js';
 import type { ValueFileStores } from '../3-value-files/value-file-stores.js';
 import { DatabasePool } from './database-pool.js';
 import type { DatabasePoolOptions } from './database-pool.js';
@@ -33,6 +35,8 @@ export interface JournalOptions {
   readonly maxPutBytes: number;
   /** Larger appends go to the journal while at least this many stores receive such appends. */
   readonly minAppends: number;
+  /** Without it, no values go to shared files, and existing ones are dissolved. */
+  readonly sharing?: SharingOptions | undefined;
 }
 
 export interface JournalEnvironment {
@@ -43,6 +47,10 @@ export interface JournalEnvironment {
   readonly isAllowed: () => boolean;
   /** False while the cluster may be rolled back to a release that needs a database in every store. */
   readonly maySeal: () => boolean;
+  /** False while the cluster may be rolled back to a release that cannot read shared files, which is the default. */
+  readonly mayShare?: (() => boolean) | undefined;
+  /** A shared file could not be dissolved or removed, so its space is not freed. Defaults to `onJournalFailed`. */
+  readonly onCleanupFailed?: (error: unknown) => void;
   /** The files of this database may have changed, so its last seal is outdated. */
   readonly onChanged: (location: string) => void;
   /** Lets the owner resume and flush a closed store whose puts would otherwise be replayed. Must not reject. */
@@ -55,6 +63,7 @@ export interface JournalEnvironment {
 }
 
 const FILES = 8;
+const NO_SHARING: SharingOptions = { minValueBytes: Infinity, minWriteBytes: Infinity, minFileBytes: Infinity };
 /** The shares of the journal's size: written between two flushes of a database, and filled before flushes are forced. */
 const [FLUSH_INTERVAL_SHARE, FORCED_FLUSH_SHARE] = [1 / 2, 3 / 4];
 /** The share that the puts of failing databases may take when they are copied forward. */
@@ -73,6 +82,7 @@ const MAINTENANCE_RUNS_PER_FILE = 12;
 export class JournaledStores extends StoreLayer<ValueFileStores> {
   readonly journal: Journal;
   readonly pool: DatabasePool;
+  readonly shared: SharedFiles;
   readonly #databases = new Map<string, JournaledStore>();
   readonly #open = new Set<JournaledStore>();
   /** Databases whose last background flush failed. */
@@ -100,7 +110,11 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
     super(factory);
     this.#ledger = found.ledger;
     this.#memory = new ShrinkableMemory(environment.memory, 'journal', (bytes) => this.#shrink(bytes));
-    this.journal = new Journal(found, () => Math.ceil(this.#maxBytes / FILES), {
+    const { sharing = NO_SHARING } = options;
+    const { onChanged, mayShare = () => false, onCleanupFailed: onFailed = environment.onJournalFailed } = environment;
+    const pinned = found.content.files.flatMap(({ sharedFile }) => sharedFile ?? []);
+    this.shared = new SharedFiles(factory.sparse, directory, pinned, { ...sharing, onChanged, onFailed });
+    const events: JournalEvents = {
       onWritten: (weight) => {
         // A nearly empty journal needs no flushes, least of all just after a start.
         if (this.journal.bytes < this.#maxBytes / FILES) return;
@@ -114,7 +128,9 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
         void this.#release();
       },
       onWriteFailed: environment.onJournalFailed,
-    });
+    };
+    const fileBytes = (): number => Math.ceil(this.#maxBytes / FILES);
+    this.journal = new Journal(found, fileBytes, events, { ...sharing, files: this.shared, isAllowed: mayShare });
     this.#policy = new JournalPolicy(options);
     const open = (location: string, openOptions?: OpenOptions): Promise<KeyValueStore> => {
       const database = this.#databaseAt(location);
@@ -221,6 +237,8 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
 
   /** Call it every few seconds. It never rejects: failures are reported, and the next call tries again. */
   maintain(): Promise<void> {
+    // It may take long, and must not delay the next flushes.
+    void this.shared.maintain();
     this.#maintenance ??= this.#maintain().finally(() => {
       this.#maintenance = undefined;
     });
@@ -230,7 +248,7 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
   /** Call it after all stores are closed. No journal remains, unless a database cannot take its pending puts. */
   async close(): Promise<void> {
     this.#memory.close();
-    await this.#maintenance;
+    await Promise.all([this.#maintenance, this.shared.close()]);
     this.#due.clear();
     await this.#flushAll([...this.#parts.dirty], () => MAX_CONCURRENT_FLUSHES);
     await this.#releasing;

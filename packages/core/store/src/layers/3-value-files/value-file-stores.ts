@@ -11,11 +11,14 @@ import type {
 } from '../../api/key-value-store.js';
 import { ClosedAppends } from './closed-appends.js';
 import type { AppendTarget } from './closed-appends.js';
+import { ExtentHolders } from './extent-holders.js';
 import { LostValues } from './lost-values.js';
 import { BEFORE_DATABASE, parseNames } from '../../files/value-file-names.js';
 import type { ValueFileName } from '../../files/value-file-names.js';
 import { POINTER_BYTES } from './pointers.js';
 import { recoverLast } from './recovery.js';
+import { SparseValueFiles } from './sparse-value-files.js';
+import type { SparseContext } from './sparse-value-files.js';
 import { hasEnd, rewriteEnd } from '../../files/value-file-frames.js';
 import { ValueFileStore } from './value-file-store.js';
 import { StoreLayer } from '../store-layer.js';
@@ -33,8 +36,10 @@ const MIN_VALUE_BYTES = POINTER_BYTES + 1;
 const MAX_CONCURRENT_CLOSED_APPENDS = 32;
 /** Opening a store reads its write-ahead files into memory. */
 const MAX_CONCURRENT_OPENS = 8;
+const MAX_CONCURRENT_SHARED_READS = 8;
 
 export class ValueFileStores extends StoreLayer<Disk> {
+  readonly sparse: SparseContext;
   readonly #minValueBytes: number;
   readonly #opens = new ConcurrencyLimit(MAX_CONCURRENT_OPENS);
   readonly #closedWrites = new ConcurrencyLimit(MAX_CONCURRENT_CLOSED_APPENDS);
@@ -48,11 +53,13 @@ export class ValueFileStores extends StoreLayer<Disk> {
     private readonly options: ValueFileOptions,
   ) {
     super(disk);
+    const [sharedReads, fills] = [new ConcurrencyLimit(MAX_CONCURRENT_SHARED_READS), new ConcurrencyLimit(1)];
+    this.sparse = { disk, holders: new ExtentHolders(), sharedReads, fills };
     this.#minValueBytes = Math.min(options.minWriteBytes, MIN_VALUE_BYTES);
   }
 
   override async open(location: string, options: OpenOptions = {}): Promise<KeyValueStore> {
-    return this.#opens.run(() => this.#open(location, this.below.valueFiles(location), options));
+    return this.#opens.run(() => this.#open(location, new SparseValueFiles(this.sparse, location), options));
   }
 
   /**
@@ -66,7 +73,7 @@ export class ValueFileStores extends StoreLayer<Disk> {
   /** Makes appendToClosed possible for a store whose files are synced, unless `isUnopened` is false by then. */
   async prepareClosedAppends(location: string, isEmpty: boolean, isUnopened: () => boolean): Promise<void> {
     await this.#endClosedAppends(location);
-    const files = this.below.valueFiles(location);
+    const files = new SparseValueFiles(this.sparse, location);
     const target = isEmpty
       ? { number: BEFORE_DATABASE }
       : await this.#closedWrites.run(() => this.#appendTargetOf(location, files));
@@ -81,7 +88,7 @@ export class ValueFileStores extends StoreLayer<Disk> {
   override async openReadOnly(location: string): Promise<KeyValueStore> {
     const store = await this.below.openReadOnly(location);
     const at = store.location ?? location;
-    const files = this.below.valueFiles(at);
+    const files = new SparseValueFiles(this.sparse, at, location);
     try {
       const names = parseNames(await files.list());
       const last = names.at(-1);
@@ -103,13 +110,13 @@ export class ValueFileStores extends StoreLayer<Disk> {
   override async destroy(location: string, permit: Permit): Promise<void> {
     await this.#endClosedAppends(location);
     this.#checked.delete(location);
-    return this.below.destroy(location, permit);
+    await this.below.destroy(location, permit).finally(() => this.sparse.holders.forget(location));
   }
 
   override async salvage(location: string, options: SalvageOptions): Promise<void> {
     await this.#endClosedAppends(location);
     await this.below.salvage(location, options);
-    const files = this.below.valueFiles(location);
+    const files = new SparseValueFiles(this.sparse, location);
     await (await this.#open(location, files, {}, options ?? {})).close();
     const store = await this.below.open(location);
     try {
@@ -122,7 +129,13 @@ export class ValueFileStores extends StoreLayer<Disk> {
   override async rename(from: string, to: string): Promise<void> {
     await this.#endClosedAppends(from);
     this.#checked.delete(from);
-    return this.below.rename(from, to);
+    return this.sparse.holders.whileRenaming(from, to, () => this.below.rename(from, to));
+  }
+
+  /** The copy does not depend on shared files. */
+  override copy(from: string, to: string, signal?: AbortSignal): Promise<number> {
+    const files = new SparseValueFiles(this.sparse, from);
+    return this.below.copy(from, to, signal, (name) => files.fillCopy(name, this.below.valueFiles(to)));
   }
 
   async #open(

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { copyFile, link, readdir } from '@barnabas/common/disk-io';
 import { codeOf } from '../../files/level-errors.js';
 import { isOwn } from '../../files/write-ahead-files.js';
-import { isValueFile } from '../../files/value-file-names.js';
+import { isExtentsFile, isValueFile } from '../../files/value-file-names.js';
 import { isTable, listedTables } from './corruption-check.js';
 
 const isCatalog = (name: string): boolean => name === 'CURRENT' || name.startsWith('MANIFEST');
@@ -17,7 +17,7 @@ export async function copyDatabase(from: string, to: string): Promise<void> {
       if (codeOf(error) === 'ENOENT') throw error;
       return copy(name);
     });
-  const names = (await readdir(from)).filter((name) => !isOwn(name)).sort();
+  const names = (await readdir(from)).filter((name) => !isOwn(name) && !isExtentsFile(name)).sort();
 
   // Copy value files before the pointers to them, and any new ones afterwards.
   const valueFiles = new Set(names.filter(isValueFile));
@@ -32,4 +32,6 @@ export async function copyDatabase(from: string, to: string): Promise<void> {
     await (isTable(name) && finished.has(Number.parseInt(name, 10)) ? linkOrCopy(name) : copy(name));
   }
   for (const name of await readdir(from)) if (isValueFile(name) && !valueFiles.has(name)) await linkOrCopy(name);
+  // Extents are written before their values' frames, so these cover everything that was copied.
+  for (const name of (await readdir(from)).filter(isExtentsFile)) await linkOrCopy(name);
 }

@@ -15,6 +15,7 @@ import { makeDirectory } from '../../files/make-directory.js';
 import { salvage } from './salvage.js';
 import { SharedSync } from '../../files/shared-sync.js';
 import type {
+  CompleteCopy,
   Disk,
   DiskSpace,
   FingerprintOptions,
@@ -107,14 +108,14 @@ const factory: StateStoreFactory & Disk = {
     }
   },
 
-  async list(directory: string): Promise<string[]> {
+  async list(directory: string, { includesLinks = false } = {}): Promise<string[]> {
     const entries = await readdir(directory, { withFileTypes: true }).catch((error: unknown) => {
       const failure = toStoreError(error, directory);
       if (failure.kind === 'not-found') return [];
       throw failure;
     });
     return entries
-      .filter((entry) => entry.isDirectory())
+      .filter((entry) => entry.isDirectory() || (includesLinks && entry.isSymbolicLink()))
       .map((entry) => entry.name)
       .sort();
   },
@@ -128,10 +129,10 @@ const factory: StateStoreFactory & Disk = {
     }
   },
 
-  async copy(from: string, to: string, signal?: AbortSignal): Promise<number> {
+  async copy(from: string, to: string, signal?: AbortSignal, complete?: CompleteCopy): Promise<number> {
     try {
       await makeDirectory(to);
-      return await updateCopy(from, to, signal);
+      return await updateCopy(from, to, signal, complete);
     } catch (error) {
       throw toStoreError(error, to);
     }

@@ -1,0 +1,237 @@
+/**
+ * The shared files of a log directory, `shared/<id>.shared`. Each holds the large values of one journal file, and
+ * nothing else. The stores refer to them (sparse-value-files.ts) instead of writing the values again.
+ *
+ * Owns their removal. A file that no store needs is removed. A file with any unneeded bytes is dissolved: its other
+ * values are written into their value files, and then it is removed. Deleted values thus leave the disk whatever their
+ * neighbours are, and no value is written more than twice.
+ *
+ * Invariants:
+ *   SF1  a file stays while a journal file refers to it, and gets no new extents afterwards;
+ *   SF2  a file is removed only after every store in the directory, set aside or not, has synced its values from it;
+ *   SF3  ids are not reused, because extents outlive the files that they name.
+ */
+import { randomInt } from 'node:crypto';
+import { join } from 'node:path';
+import type { ValueFile, ValueFiles } from '../../api/key-value-store.js';
+import { firstIndexWhere } from '../../files/extents.js';
+import { SHARED_DIRECTORY, sharedIdOf, sharedNameOf } from '../../files/value-file-names.js';
+import type { Holder, IdRange } from './extent-holders.js';
+import { SparseValueFiles, undefinedIfMissing, withFile } from './sparse-value-files.js';
+import type { SparseContext } from './sparse-value-files.js';
+
+export interface SharedFilesOptions {
+  /** Smaller files are dissolved, which bounds the number of files. */
+  readonly minFileBytes: number;
+  /** The files of this store have changed. */
+  readonly onChanged: (location: string) => void;
+  readonly onFailed: (error: unknown) => void;
+}
+
+/** An id is a sequence number followed by random bits, because the sequence restarts in a directory without files. */
+const RANDOM_IDS = 2 ** 22;
+/** A partly deleted file waits for this many calls of maintain(), because the rest is often deleted soon. */
+const GRACE_RUNS = 4;
+/** The values that are written before files are removed, at most, and their share of the free space. */
+const [ROUND_BYTES, ROUND_SPACE_SHARE] = [256 * 1024 * 1024, 1 / 2];
+
+export class SharedFiles {
+  readonly #location: string;
+  readonly #files: ValueFiles;
+  /** The files that no journal file refers to. */
+  readonly #released = new Set<number>();
+  readonly #pinned: Set<number>;
+  /** Released files whose needed bytes have yet to be counted: the new ones, and those that may have lost some. */
+  readonly #fresh = new Set<number>();
+  readonly #suspect = new Set<number>();
+  readonly #toDissolve = new Map<number, { readonly neededBytes: number; readonly dueRun: number }>();
+  #lastId = 0;
+  #listing: Promise<void> | undefined;
+  #runs = 0;
+  #sweeping: Promise<void> | undefined;
+  #isClosed = false;
+
+  /** `pinned` are the files that the journal of the previous process refers to. */
+  constructor(
+    private readonly context: SparseContext,
+    private readonly directory: string,
+    pinned: readonly number[],
+    private readonly options: SharedFilesOptions,
+  ) {
+    this.#location = join(directory, SHARED_DIRECTORY);
+    this.#files = context.disk.valueFiles(this.#location);
+    this.#pinned = new Set(pinned);
+  }
+
+  /** The file stays until it is released. */
+  async create(): Promise<{ readonly id: number; readonly file: ValueFile }> {
+    await this.#list();
+    await this.context.disk.reserve(this.#location);
+    const id = (Math.floor(this.#lastId / RANDOM_IDS) + 1) * RANDOM_IDS + randomInt(RANDOM_IDS);
+    this.#lastId = id;
+    try {
+      return { id, file: await this.#files.create(sharedNameOf(id)) };
+    } catch (error) {
+      this.release(id);
+      throw error;
+    }
+  }
+
+  /** Call it once the journal file that refers to it is durably removed. */
+  release(id: number): void {
+    this.#pinned.delete(id);
+    this.#released.add(id);
+    this.#fresh.add(id);
+  }
+
+  /** Call it every few seconds. It resolves when no work is due, which may take long, and never rejects. */
+  maintain(): Promise<void> {
+    // Counting reads the extents of every busy store, so new files are counted together.
+    if (this.#runs++ % GRACE_RUNS === 0) {
+      for (const id of this.#fresh) this.#suspect.add(id);
+      this.#fresh.clear();
+    }
+    this.#sweeping ??= this.#sweep()
+      .catch(this.options.onFailed)
+      .finally(() => (this.#sweeping = undefined));
+    return this.#sweeping;
+  }
+
+  /** The next process continues the work. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#sweeping;
+  }
+
+  #list(): Promise<void> {
+    this.#listing ??= this.#files.list().then(
+      (names) => {
+        for (const id of names.flatMap((name) => sharedIdOf(name) ?? [])) {
+          this.#lastId = Math.max(this.#lastId, id);
+          if (this.#pinned.has(id)) continue;
+          this.#released.add(id);
+          this.#suspect.add(id);
+        }
+      },
+      (error: unknown) => {
+        this.#listing = undefined;
+        throw error;
+      },
+    );
+    return this.#listing;
+  }
+
+  async #sweep(): Promise<void> {
+    await this.#list();
+    // Files that are released later are counted anyway.
+    if (this.#released.size === 0) this.context.holders.takeReleased();
+    while (this.#released.size > 0 && !this.#isClosed) {
+      await this.#findHolders();
+      if (!(await this.#count()) || !(await this.#dissolve())) return;
+    }
+  }
+
+  async #findHolders(): Promise<void> {
+    const names = await this.context.disk.list(this.directory, { includesLinks: true });
+    const stores = names.filter((name) => name !== SHARED_DIRECTORY && name !== 'lost+found');
+    await this.context.holders.update(
+      stores.map((name) => `${this.directory}/${name}`),
+      (location) => new SparseValueFiles(this.context, location).listSparse(),
+    );
+  }
+
+  /** Removes the suspect files that nobody needs, and schedules those that are partly needed. False if interrupted. */
+  async #count(): Promise<boolean> {
+    const ranges = this.context.holders.takeReleased();
+    const released = ranges.length === 0 ? [] : ascending(this.#released);
+    for (const range of ranges) for (const id of within(released, range)) this.#suspect.add(id);
+    const needed = new Map(ascending(this.#suspect).map((id) => [id, 0]));
+    if (needed.size === 0) return true;
+    const isComplete = await this.#visitHolders([...needed.keys()], async (files, holder) => {
+      const extents = await files.extentsOf(holder.name);
+      if (this.context.holders.has(holder))
+        this.context.holders.added(holder.location, holder.name, extents).isRead = true;
+      for (const { file, length } of extents) if (needed.has(file)) needed.set(file, (needed.get(file) ?? 0) + length);
+    });
+    if (!isComplete) return false;
+    for (const [id, neededBytes] of needed) {
+      if (this.#isClosed) return false;
+      if (neededBytes === 0) await this.#remove(id);
+      else await this.#schedule(id, neededBytes);
+      this.#suspect.delete(id);
+    }
+    return true;
+  }
+
+  async #schedule(id: number, neededBytes: number): Promise<void> {
+    const size = await withFile(this.#files, sharedNameOf(id), (file) => file.size()).catch(undefinedIfMissing);
+    if (size === undefined) return this.#remove(id);
+    const isSmall = size < this.options.minFileBytes;
+    if (neededBytes >= size && !isSmall) return;
+    const dueRun = this.#toDissolve.get(id)?.dueRun ?? this.#runs + (isSmall ? 0 : GRACE_RUNS);
+    this.#toDissolve.set(id, { neededBytes, dueRun });
+  }
+
+  /** Dissolves some of the files that are due. False if there are none, or if it was interrupted. */
+  async #dissolve(): Promise<boolean> {
+    const usableBytes = this.context.disk.diskNow(this.directory)?.usableBytes ?? Infinity;
+    let budget = usableBytes * ROUND_SPACE_SHARE;
+    const round = new Map<number, number>();
+    let bytes = 0;
+    for (const [id, { neededBytes, dueRun }] of this.#toDissolve) {
+      if (bytes >= ROUND_BYTES) break;
+      if (dueRun > this.#runs || neededBytes > budget) continue;
+      round.set(id, neededBytes);
+      [bytes, budget] = [bytes + neededBytes, budget - neededBytes];
+    }
+    if (round.size === 0) return false;
+    const ids = new Set(round.keys());
+    const isComplete = await this.#visitHolders(ascending(ids), async (files, { location, name }) => {
+      if (await files.fill(name, ids)) this.options.onChanged(location);
+    }).catch((error: unknown) => {
+      // Other files go first next time.
+      for (const [id, neededBytes] of round) {
+        this.#toDissolve.delete(id);
+        this.#toDissolve.set(id, { neededBytes, dueRun: this.#runs + GRACE_RUNS });
+      }
+      throw error;
+    });
+    if (isComplete) for (const id of ids) await this.#remove(id);
+    return isComplete;
+  }
+
+  /** Visits every value file that may have extents in these files. False if one may have been missed (SF2). */
+  async #visitHolders(
+    ids: readonly number[],
+    visit: (files: SparseValueFiles, holder: Holder) => Promise<void>,
+  ): Promise<boolean> {
+    const { holders } = this.context;
+    const { version } = holders;
+    for (const holder of [...holders.all()]) {
+      if (this.#isClosed || holders.version !== version) return false;
+      if (!holders.has(holder) || (holder.isRead && within(ids, holder).length === 0)) continue;
+      await visit(new SparseValueFiles(this.context, holder.location), holder).catch((error: unknown) => {
+        undefinedIfMissing(error);
+        if (holders.has(holder)) holders.forget(holder.location);
+      });
+    }
+    await this.#findHolders();
+    return holders.version === version;
+  }
+
+  async #remove(id: number): Promise<void> {
+    await this.#files.remove(sharedNameOf(id));
+    for (const ids of [this.#released, this.#fresh, this.#suspect, this.#toDissolve]) ids.delete(id);
+  }
+}
+
+function ascending(ids: Iterable<number>): number[] {
+  return [...ids].sort((a, b) => a - b);
+}
+
+function within(ids: readonly number[], { first, last }: IdRange): readonly number[] {
+  return ids.slice(
+    firstIndexWhere(ids, (id) => id >= first),
+    firstIndexWhere(ids, (id) => id > last),
+  );
+}
