@@ -18,7 +18,8 @@ import { syncFile } from './write-ahead-files.js';
 const HAS_DSYNC = process.platform === 'linux';
 const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | (HAS_DSYNC ? constants.O_DSYNC : 0);
 
-const PREALLOCATED_BYTES = 512 * 1024;
+/** The first steps are smaller, because a file whose values are in a shared file stays small. */
+const [FIRST_PREALLOCATED_BYTES, PREALLOCATED_BYTES] = [128 * 1024, 512 * 1024];
 /** Larger appends would consume the preallocated zeros immediately, which only doubles the bytes written. */
 const MAX_PREALLOCATING_APPEND_BYTES = 64 * 1024;
 
@@ -95,7 +96,8 @@ class GrowingFile {
   async append(bytes: Buffer): Promise<void> {
     const end = this.#end + bytes.length;
     const preallocates = end > this.#allocatedBytes && bytes.length <= MAX_PREALLOCATING_APPEND_BYTES;
-    const length = preallocates ? Math.ceil(end / PREALLOCATED_BYTES) * PREALLOCATED_BYTES - this.#end : bytes.length;
+    const step = end < PREALLOCATED_BYTES ? FIRST_PREALLOCATED_BYTES : PREALLOCATED_BYTES;
+    const length = preallocates ? Math.ceil(end / step) * step - this.#end : bytes.length;
     const padded = preallocates ? Buffer.concat([bytes], length) : bytes;
     for (let done = 0; done < length; ) {
       done += (await writeAt(this.file.fd, padded, done, length - done, this.#end + done)).bytesWritten;

@@ -5,7 +5,7 @@
  * Replaces only the composition root (broker.ts). Metadata arrives as deltas of the real image, and streams and calls
  * go to the real handlers.
  */
-import { hasValueFiles } from '../disk/mounted-value-files.js';
+import { hasValueFiles, sharingOf } from '../disk/mounted-value-files.js';
 import {
   BrokerMetrics,
   ReplicaNode,
@@ -241,6 +241,7 @@ export class BrokerProcess {
       maxWriteBytes: 1000,
       minJournaledWrites,
       minValueFileBytes,
+      sharing: sharingOf(idleCloseMs),
       ...this.bug.limits,
     };
     // The hook for encryption is the only one above the journal. It also wraps the checkpoints' factory, which has no resume().
@@ -250,6 +251,7 @@ export class BrokerProcess {
       mayUseValueFiles: () => true,
       mayUseJournalLedger: () => true,
       mayUseStateCheckpoints: () => true,
+      mayUseSharedFiles: () => true,
     };
     const opening = openLogManager({ ...options, factory, limits, encrypt, ...features });
     return opening.then((logs) => this.bug.logs?.(logs, this.world) ?? logs);

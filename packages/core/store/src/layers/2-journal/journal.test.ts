@@ -1,5 +1,17 @@
 /** The journal that stores share: what a replay restores after a crash, and what it must not restore. */
-import { appendFile, mkdtemp, open, readdir, rm, truncate } from 'node:fs/promises';
+import {
+  appendFile,
+  mkdtemp,
+  open,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  symlink,
+  truncate,
+  writeFile,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { deferred, DISPOSABLE, MemoryBudget, SeededRandom, VirtualTime } from '@barnabas/common';
@@ -12,13 +24,23 @@ import {
   ValueFileStores,
   withJournal,
 } from '../../index.js';
-import type { JournaledStores, JournalReport, KeyValueStore, Disk, StoreOperation, ValueFiles } from '../../index.js';
+import type {
+  JournaledStores,
+  JournalOptions,
+  JournalReport,
+  KeyValueStore,
+  Disk,
+  StoreOperation,
+  ValueFiles,
+} from '../../index.js';
 import { readJournal } from './journal-content.js';
 import { findLosses } from './journal-losses.js';
 import { encodeJournalRecord } from './journal-records.js';
+import { MemoryFile } from '../../memory/memory-value-files.js';
 import { writeLog } from '../../files/write-ahead-log.js';
 
-const LIMITS = { maxBytes: 1_000_000, maxPutBytes: 100_000, minAppends: 1 };
+const LIMITS: JournalOptions = { maxBytes: 1_000_000, maxPutBytes: 100_000, minAppends: 1 };
+const SHARING = { minValueBytes: 60, minWriteBytes: 0, minFileBytes: 0 };
 const put = (key: number, value: string): StoreOperation => ({
   type: 'put',
   key: keyOf(key),
@@ -31,7 +53,12 @@ const SYNCED = { sync: true, appends: true } as const;
 const withValueFiles = (factory: Disk) => new ValueFileStores(factory, { isAllowed: () => true, minWriteBytes: 60 });
 
 /** Opens a directory and its journal as a starting process does. */
-async function begin(disk: Disk | ValueFileStores, directory: string, limits = LIMITS, { hasLedger = true } = {}) {
+async function begin(
+  disk: Disk | ValueFileStores,
+  directory: string,
+  limits = LIMITS,
+  { hasLedger = true, mayShare = true } = {},
+) {
   const factory =
     disk instanceof ValueFileStores ? disk : new ValueFileStores(disk, { isAllowed: () => false, minWriteBytes: 0 });
   const lockAt = join(directory, 'lock');
@@ -52,6 +79,7 @@ async function begin(disk: Disk | ValueFileStores, directory: string, limits = L
       onChanged: () => undefined,
       beforeReplay: async () => undefined,
       isAllowed: () => true,
+      mayShare: () => mayShare,
       onFlushFailed: (location) => failures.push(location),
       onJournalFailed: () => failures.push('journal'),
     },
@@ -118,99 +146,111 @@ describe('a journal in memory, with simulated crashes', () => {
     },
   );
 
-  test('journaled stores keep every synced write across crashes, and a journal replay never undoes a later change', async () => {
-    await fc.assert(
-      fc.asyncProperty(
-        fc.array(step, { maxLength: 60, size: 'max' }),
-        fc.constantFrom(600, 5000, 1e6),
-        fc.boolean(),
-        async (steps, maxBytes, hasValueFiles) => {
-          const memory = new MemoryStoreFactory();
-          const factory = () => (hasValueFiles ? withValueFiles(memory) : memory);
-          const limits = { maxBytes, maxPutBytes: 50, minAppends: 2 };
-          let world = await begin(factory(), '/d', limits);
-          const open = new Map<number, KeyValueStore>();
-          /** For each store: its entries, and how many of the last ones a crash may lose. */
-          const model = [0, 1, 2].map(() => ({ entries: [] as string[], unsynced: 0 }));
-          const opened = async (name: number): Promise<KeyValueStore> => {
-            const one = open.get(name) ?? (await world.stores.open(at(name)));
-            open.set(name, one);
-            return one;
-          };
-          const closed = async (name: number): Promise<void> => {
-            await open.get(name)?.close();
-            open.delete(name);
-          };
-          let next = 0;
-          for (const one of steps) {
-            const storeModel = 'store' in one ? model[one.store] : undefined;
-            if (one.do === 'append' && storeModel !== undefined) {
-              const value = `${next}`.padEnd(one.large ? 80 : 5, '.');
-              const writing = (await opened(one.store)).write([put(next, value)], { sync: one.synced, appends: true });
-              await writing;
-              storeModel.entries.push(`${next}=${value}`);
-              storeModel.unsynced = one.synced ? 0 : storeModel.unsynced + 1;
-              next++;
-              const how = { reverse: next % 2 === 0, chunkBytes: next % 3 === 0 ? 30 : 1e9 };
-              expect(await contentOf(await opened(one.store), how)).toEqual(storeModel.entries);
-            } else if (one.do === 'cut' && storeModel !== undefined && storeModel.entries.length > 0) {
-              const [last] = storeModel.entries.splice(-1);
-              await (await opened(one.store)).write([{ type: 'del', key: keyOf(parseInt(last ?? '', 10)) }], {
-                sync: true,
-              });
-              storeModel.unsynced = 0;
-            } else if (one.do === 'rewrite' && storeModel !== undefined && storeModel.entries.length > 0) {
-              const at = storeModel.entries.length >> 1;
-              const key = parseInt(storeModel.entries[at] ?? '', 10);
-              storeModel.entries[at] = `${key}=new`;
-              await (await opened(one.store)).write([put(key, 'new')], { sync: true });
-              storeModel.unsynced = 0;
-            } else if (one.do === 'close' && 'store' in one) await closed(one.store);
-            else if (one.do === 'move' && 'store' in one && open.has(one.store)) {
-              // Rename the store and rename it back. In between, a different store uses its location.
-              await closed(one.store);
-              await world.stores.rename(at(one.store), '/d/aside');
-              const other = await world.stores.open(at(one.store));
-              await other.write([put(999_999, 'another')], SYNCED);
-              await other.close();
-              await world.stores.destroy(at(one.store), DISPOSABLE.temporary);
-              await world.stores.rename('/d/aside', at(one.store));
-            } else if (one.do === 'evict') {
-              await world.stores.maintain();
-              await world.evict(at(one.store));
-              if (storeModel?.unsynced === 0 && open.has(one.store)) {
-                await open.get(one.store)?.write([put(next, 'closed')], SYNCED);
-                storeModel.entries.push(`${next++}=closed`);
+  test.each([
+    ['no', undefined],
+    ['lasting', SHARING],
+    ['short-lived', { ...SHARING, minFileBytes: Infinity }],
+  ])(
+    'with %s shared files, stores keep every synced write across crashes, and a replay never undoes a later change',
+    async (_files, sharing) => {
+      await fc.assert(
+        fc.asyncProperty(
+          fc.array(step, { maxLength: 60, size: 'max' }),
+          fc.constantFrom(600, 5000, 1e6),
+          fc.boolean(),
+          async (steps, maxBytes, hasValueFiles) => {
+            const memory = new MemoryStoreFactory();
+            const factory = () => (hasValueFiles ? withValueFiles(memory) : memory);
+            const limits = { maxBytes, maxPutBytes: 50, minAppends: sharing === undefined ? 2 : 1, sharing };
+            let world = await begin(factory(), '/d', limits);
+            const open = new Map<number, KeyValueStore>();
+            /** For each store: its entries, and how many of the last ones a crash may lose. */
+            const model = [0, 1, 2].map(() => ({ entries: [] as string[], unsynced: 0 }));
+            const opened = async (name: number): Promise<KeyValueStore> => {
+              const one = open.get(name) ?? (await world.stores.open(at(name)));
+              open.set(name, one);
+              return one;
+            };
+            const closed = async (name: number): Promise<void> => {
+              await open.get(name)?.close();
+              open.delete(name);
+            };
+            let next = 0;
+            for (const one of steps) {
+              // Not awaited, so that it runs during the next steps.
+              if (sharing !== undefined) void world.stores.shared.maintain();
+              const storeModel = 'store' in one ? model[one.store] : undefined;
+              if (one.do === 'append' && storeModel !== undefined) {
+                const value = `${next}`.padEnd(one.large ? 80 : 5, '.');
+                const writing = (await opened(one.store)).write([put(next, value)], {
+                  sync: one.synced,
+                  appends: true,
+                });
+                await writing;
+                storeModel.entries.push(`${next}=${value}`);
+                storeModel.unsynced = one.synced ? 0 : storeModel.unsynced + 1;
+                next++;
+                const how = { reverse: next % 2 === 0, chunkBytes: next % 3 === 0 ? 30 : 1e9 };
+                expect(await contentOf(await opened(one.store), how)).toEqual(storeModel.entries);
+              } else if (one.do === 'cut' && storeModel !== undefined && storeModel.entries.length > 0) {
+                const [last] = storeModel.entries.splice(-1);
+                await (await opened(one.store)).write([{ type: 'del', key: keyOf(parseInt(last ?? '', 10)) }], {
+                  sync: true,
+                });
+                storeModel.unsynced = 0;
+              } else if (one.do === 'rewrite' && storeModel !== undefined && storeModel.entries.length > 0) {
+                const at = storeModel.entries.length >> 1;
+                const key = parseInt(storeModel.entries[at] ?? '', 10);
+                storeModel.entries[at] = `${key}=new`;
+                await (await opened(one.store)).write([put(key, 'new')], { sync: true });
+                storeModel.unsynced = 0;
+              } else if (one.do === 'close' && 'store' in one) await closed(one.store);
+              else if (one.do === 'move' && 'store' in one && open.has(one.store)) {
+                // Rename the store and rename it back. In between, a different store uses its location.
+                await closed(one.store);
+                await world.stores.rename(at(one.store), '/d/aside');
+                const other = await world.stores.open(at(one.store));
+                await other.write([put(999_999, 'another')], SYNCED);
+                await other.close();
+                await world.stores.destroy(at(one.store), DISPOSABLE.temporary);
+                await world.stores.rename('/d/aside', at(one.store));
+              } else if (one.do === 'evict') {
                 await world.stores.maintain();
-              }
-            } else if (one.do === 'tidy') await world.stores.maintain();
-            else if (one.do === 'stop' || one.do === 'crash') {
-              if (one.do === 'stop') {
-                for (const name of [...open.keys()]) await closed(name);
-                await world.stores.close();
-                await world.lock.close();
-                expect(await memory.journalFiles('/d').list()).toEqual([]);
-              } else memory.crash(new SeededRandom(one.seed), { holes: one.holes });
-              open.clear();
-              world = await begin(factory(), '/d', limits);
-              expect(world.report).toMatchObject(UNDAMAGED);
-              for (const [name, each] of model.entries()) {
-                const found = await contentOf(await opened(name));
-                expect(each.entries).toEqual(expect.arrayContaining(found));
-                expect(found).toEqual(
-                  expect.arrayContaining(each.entries.slice(0, each.entries.length - each.unsynced)),
-                );
-                Object.assign(each, { entries: found, unsynced: found.length });
+                await world.evict(at(one.store));
+                if (storeModel?.unsynced === 0 && open.has(one.store)) {
+                  await open.get(one.store)?.write([put(next, 'closed')], SYNCED);
+                  storeModel.entries.push(`${next++}=closed`);
+                  await world.stores.maintain();
+                }
+              } else if (one.do === 'tidy') await world.stores.maintain();
+              else if (one.do === 'stop' || one.do === 'crash') {
+                if (one.do === 'stop') {
+                  for (const name of [...open.keys()]) await closed(name);
+                  await world.stores.close();
+                  await world.lock.close();
+                  expect(await memory.journalFiles('/d').list()).toEqual([]);
+                } else memory.crash(new SeededRandom(one.seed), { holes: one.holes });
+                open.clear();
+                world = await begin(factory(), '/d', limits);
+                expect(world.report).toMatchObject(UNDAMAGED);
+                for (const [name, each] of model.entries()) {
+                  const found = await contentOf(await opened(name));
+                  expect(each.entries).toEqual(expect.arrayContaining(found));
+                  expect(found).toEqual(
+                    expect.arrayContaining(each.entries.slice(0, each.entries.length - each.unsynced)),
+                  );
+                  Object.assign(each, { entries: found, unsynced: found.length });
+                }
               }
             }
-          }
-          for (const [name, { entries }] of model.entries())
-            expect(await contentOf(await opened(name))).toEqual(entries);
-        },
-      ),
-      { seed: 11, numRuns: 200 },
-    );
-  });
+            for (const [name, { entries }] of model.entries())
+              expect(await contentOf(await opened(name))).toEqual(entries);
+          },
+        ),
+        { seed: 11, numRuns: 200 },
+      );
+    },
+  );
 
   test.each([
     ['deleted', { type: 'del', key: keyOf(2) }, ['1=old']],
@@ -613,6 +653,247 @@ describe('a journal over LevelDB', () => {
     await one.close();
     await stores.close();
     await lock.close();
+  });
+});
+
+describe('shared files', () => {
+  const limits = { ...LIMITS, sharing: SHARING };
+  const valueOf = (name: string, key: number) => `${name}${key}`.padEnd(key % 5 === 4 ? 9 : 3000, `<${name}>`);
+  const expected = (name: string, count = 20) =>
+    Array.from({ length: count }, (_, key) => `${key}=${valueOf(name, key)}`);
+  type World = Awaited<ReturnType<typeof begin>>;
+
+  async function sweep({ stores }: World): Promise<void> {
+    for (let run = 0; run < 10; run++) await stores.shared.maintain();
+  }
+
+  describe('on disk', () => {
+    let root: string;
+    let world: World;
+    const at = (name: string) => join(root, 'd', name);
+    const sharedFiles = async () => (await readdir(at('shared'))).map((name) => at(`shared/${name}`));
+    const start = async (options = limits as JournalOptions, mayShare = true) =>
+      (world = await begin(withValueFiles(levelStoreFactory), join(root, 'd'), options, { mayShare }));
+    const stop = () => world.stores.close().then(() => world.lock.close());
+    const restart = (options?: JournalOptions) => stop().then(() => start(options));
+    const read = async (name: string) => {
+      const store = await world.stores.open(at(name));
+      return contentOf(store).finally(() => store.close());
+    };
+    /** The files that contain a value of the store. */
+    async function holding(name: string): Promise<string[]> {
+      const found: string[] = [];
+      for (const file of await readdir(at(''), { recursive: true })) {
+        if ((await stat(at(file))).isFile() && (await readFile(at(file))).includes(`<${name}>`.repeat(100)))
+          found.push(file);
+      }
+      return found;
+    }
+    async function write({ closes = true } = {}): Promise<void> {
+      const stores = await Promise.all(['a', 'b'].map((name) => world.stores.open(at(name))));
+      for (const store of stores) await store.sync();
+      for (let key = 0; key < 20; key++)
+        await Promise.all(
+          stores.map((store, index) => store.write([put(key, valueOf('ab'[index] ?? '', key))], SYNCED)),
+        );
+      if (closes) for (const store of stores) await store.close();
+    }
+    /** Leaves the puts in the journal, as a killed process does. */
+    async function writeAndKill(): Promise<string> {
+      await write({ closes: false });
+      await world.stores.journal.close();
+      await world.databases.closeAll();
+      await world.lock.close();
+      return (await sharedFiles())[0] ?? '';
+    }
+    async function change(path: string, edit: (bytes: Buffer) => unknown): Promise<void> {
+      const bytes = await readFile(path);
+      edit(bytes);
+      await writeFile(path, bytes);
+    }
+
+    beforeEach(async () => {
+      root = await mkdtemp(join(tmpdir(), 'barnabas-shared-'));
+      await start();
+    });
+    afterEach(async () => {
+      await stop();
+      await rm(root, { recursive: true, force: true });
+    });
+
+    test('a large value is written once, counts as the size of its store, and stays while all are needed', async () => {
+      await write();
+      await restart();
+      await sweep(world);
+      expect(await holding('a')).toEqual([expect.stringMatching(/^shared/)]);
+      expect(await read('a')).toEqual(expected('a'));
+      expect(await world.stores.sizeOf(at('a'))).toBeGreaterThan(16 * 3000);
+      const copy = await withJournal(withValueFiles(levelStoreFactory), 'lock').openReadOnly(`${at('b')}/`);
+      expect(await contentOf(copy, { reverse: true, chunkBytes: 10_000 })).toEqual(expected('b'));
+      await copy.close();
+    });
+
+    test('a flush that starts while the journal writes does not write the value again', async () => {
+      const store = await world.stores.open(at('a'));
+      await store.sync();
+      await Promise.all([store.write([put(0, valueOf('a', 0))], SYNCED), store.close()]);
+      expect(await holding('a')).toEqual([expect.stringMatching(/^shared/)]);
+    });
+
+    test('none are written until the cluster allows them', async () => {
+      await stop();
+      await start(limits, false);
+      await write();
+      await restart();
+      expect((await readdir(at(''), { recursive: true })).filter((name) => /shared|extents/.test(name))).toEqual([]);
+    });
+
+    test.each<[string, () => Promise<unknown>]>([
+      ['destroyed', () => world.stores.destroy(at('a'), DISPOSABLE.temporary)],
+      ['removed by hand', () => rm(at('a'), { recursive: true })],
+      [
+        'cleared',
+        async () => {
+          const store = await world.stores.open(at('a'));
+          await store.clear({}, DISPOSABLE.temporary);
+          await store.compactRange({});
+          await store.close();
+        },
+      ],
+    ])(
+      'the values of a store that is %s leave the disk, and a set-aside neighbour keeps its own',
+      async (_how, remove) => {
+        await write();
+        await restart();
+        await sweep(world);
+        await world.stores.rename(at('b'), at('b.aside'));
+        await remove();
+        await sweep(world);
+        expect([await holding('a'), await sharedFiles(), world.failures]).toEqual([[], [], []]);
+        expect(await read('b.aside')).toEqual(expected('b'));
+      },
+    );
+
+    test('disabling them moves the values to their stores, also to one behind a symbolic link', async () => {
+      await write();
+      await restart(LIMITS);
+      await rename(at('b'), join(root, 'elsewhere'));
+      await symlink(join(root, 'elsewhere'), at('b'));
+      const store = await world.stores.open(at('a'));
+      expect(await contentOf(store)).toEqual(expected('a'));
+      await sweep(world);
+      expect(await sharedFiles()).toEqual([]);
+      expect([await contentOf(store), await read('b')]).toEqual([expected('a'), expected('b')]);
+      await store.close();
+    });
+
+    test('a copy in another directory is complete without them, and is not copied twice', async () => {
+      await write();
+      const to = join(root, 'other', 'a');
+      expect(await world.stores.copy(at('a'), to)).toBeGreaterThan(16 * 3000);
+      expect(await world.stores.copy(at('a'), to)).toBeLessThan(3000);
+      expect((await readdir(to)).filter((name) => name.endsWith('.extents'))).toEqual([]);
+      const copy = await withValueFiles(levelStoreFactory).open(to);
+      expect(await contentOf(copy)).toEqual(expected('a'));
+      await copy.close();
+    });
+
+    test('a flipped bit in an extent is corrected, and other damage costs one value', async () => {
+      await write();
+      const name = (await readdir(at('a'))).find((each) => each.endsWith('.extents'));
+      await change(at(`a/${name}`), (bytes) => bytes.fill(7, 24, 34).writeUInt8(bytes.readUInt8(15) ^ 4, 15));
+      expect(await read('a')).toEqual(expected('a').with(1, `1=${'\0'.repeat(3000)}`));
+    });
+
+    test('a replay corrects a flipped bit in a value', async () => {
+      await change(await writeAndKill(), (bytes) => bytes.writeUInt8(bytes.readUInt8(7000) ^ 1, 7000));
+      expect((await start()).report).toMatchObject({ ...UNDAMAGED, correctedBits: 1 });
+      expect([await read('a'), await read('b')]).toEqual([expected('a'), expected('b')]);
+    });
+
+    test('a replay reports only the store whose value is damaged, and keeps a copy of the file', async () => {
+      await change(await writeAndKill(), (bytes) => bytes.fill(0, 10, 100));
+      const setAside = expect.arrayContaining([expect.stringContaining('.shared.whole')]);
+      expect((await start()).report).toMatchObject({ suspects: [], interrupted: ['a'], setAside });
+      expect([await read('a'), await read('b')]).toEqual([expected('a').slice(1), expected('b')]);
+    });
+
+    test('a replay reports the stores of a missing file', async () => {
+      await rm(await writeAndKill());
+      expect((await start()).report).toMatchObject({ interrupted: ['a', 'b'], isUnattributed: false });
+    });
+  });
+
+  test('a store that is renamed during a sweep keeps its values', async () => {
+    for (let turns = 0; turns < 300; turns += 3) {
+      const memory = new MemoryStoreFactory();
+      let world = await begin(withValueFiles(memory), '/d', limits);
+      const store = await world.stores.open('/d/a');
+      await store.sync();
+      await store.write([put(0, valueOf('a', 0))], SYNCED);
+      await store.close();
+      await world.stores.close();
+      await world.lock.close();
+      world = await begin(withValueFiles(memory), '/d', LIMITS);
+      const sweeping = sweep(world);
+      for (let turn = 0; turn < turns; turn++) await Promise.resolve();
+      await Promise.all([world.stores.rename('/d/a', '/d/b'), sweeping]);
+      await sweep(world);
+      expect(await memory.valueFiles('/d/shared').list()).toEqual([]);
+      expect(await contentOf(await world.stores.open('/d/b'))).toEqual(expected('a', 1));
+    }
+  });
+
+  test.each([true, false])('a power cut at any write or sync loses nothing (closed databases: %s)', async (evicts) => {
+    const options = { ...LIMITS, maxBytes: 60_000, sharing: { ...SHARING, minFileBytes: Infinity } };
+    for (let cutAt = 1, isCut = true; isCut; cutAt++) {
+      const memory = new MemoryStoreFactory();
+      let world = await begin(withValueFiles(memory), '/d', options);
+      let [calls, acknowledged] = [0, 0];
+      const spies = (['put', 'sync'] as const).map((method) => {
+        const real = MemoryFile.prototype[method] as (...args: unknown[]) => void;
+        return jest.spyOn(MemoryFile.prototype, method).mockImplementation(function (
+          this: MemoryFile,
+          ...args: unknown[]
+        ) {
+          if (++calls !== cutAt) return real.apply(this, args);
+          memory.crash(new SeededRandom(cutAt), { holes: true });
+          // The process is dead, so it must not open a database again.
+          for (const name of ['open', 'reserve'] as const)
+            spies.push(jest.spyOn(memory, name).mockRejectedValue(new Error('off')));
+          throw new Error('off');
+        }) as jest.SpyInstance;
+      });
+      const stores = await Promise.all(['a', 'b'].map((name) => world.stores.open(`/d/${name}`)));
+      const work = async () => {
+        for (const store of stores) await store.sync();
+        for (; acknowledged < 8; acknowledged++) {
+          const key = acknowledged;
+          await Promise.all(
+            stores.map((store, index) => store.write([put(key, valueOf('ab'[index] ?? '', key))], SYNCED)),
+          );
+          if (evicts && key % 4 === 0) await world.evict('/d/a');
+          if (key % 2 === 1) await world.stores.maintain();
+        }
+        await sweep(world);
+      };
+      await work().catch((error: unknown) => expect([error, calls >= cutAt]).toEqual([error, true]));
+      await new Promise(setImmediate);
+      isCut = calls >= cutAt;
+      for (const spy of spies) spy.mockRestore();
+      if (!isCut) expect(cutAt).toBeGreaterThan(50);
+      memory.crash();
+      world = await begin(withValueFiles(memory), '/d', options);
+      expect(world.report).toMatchObject(UNDAMAGED);
+      for (const name of ['a', 'b']) {
+        const store = await world.stores.open(`/d/${name}`);
+        const found = await contentOf(store);
+        expect(found).toEqual(expected(name, Math.max(acknowledged, found.length)));
+        await store.close();
+        await sweep(world);
+        expect(await contentOf(await world.stores.open(`/d/${name}`))).toEqual(found);
+      }
+    }
   });
 });
 
