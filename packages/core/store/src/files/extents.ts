@@ -54,14 +54,3 @@ export function verified(bytes: Buffer, expected: number): Buffer | undefined {
   const flip = findFlippedBit(bytes, expected);
   return flip && withoutFlips(bytes, [{ position: flip.index, bit: flip.bit }]);
 }
-
-/** The index of the first item for which `isReached` holds. It must hold for all later items too. */
-export function firstIndexWhere<Item>(items: readonly Item[], isReached: (item: Item) => boolean): number {
-  let [low, high] = [0, items.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isReached(items[middle] as Item)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
-}

@@ -13,8 +13,8 @@
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
+import { firstNotBefore } from '@barnabas/common';
 import type { ValueFile, ValueFiles } from '../../api/key-value-store.js';
-import { firstIndexWhere } from '../../files/extents.js';
 import { SHARED_DIRECTORY, sharedIdOf, sharedNameOf } from '../../files/value-file-names.js';
 import type { Holder, IdRange } from './extent-holders.js';
 import { SparseValueFiles, undefinedIfMissing, withFile } from './sparse-value-files.js';
@@ -231,7 +231,7 @@ function ascending(ids: Iterable<number>): number[] {
 
 function within(ids: readonly number[], { first, last }: IdRange): readonly number[] {
   return ids.slice(
-    firstIndexWhere(ids, (id) => id >= first),
-    firstIndexWhere(ids, (id) => id > last),
+    firstNotBefore(ids, (id) => id < first),
+    firstNotBefore(ids, (id) => id <= last),
   );
 }

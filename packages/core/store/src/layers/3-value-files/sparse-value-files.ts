@@ -10,10 +10,11 @@
  * Bytes that are lost read as zeros, which the checksums of frames and batches detect.
  */
 import { join } from 'node:path';
+import { firstNotBefore } from '@barnabas/common';
 import type { ConcurrencyLimit } from '@barnabas/common';
 import { StoreError } from '../../api/errors.js';
 import type { Disk, SharedPlaces, ValueFile, ValueFiles } from '../../api/key-value-store.js';
-import { decodeExtents, encodeExtents, EXTENT_BYTES, firstIndexWhere } from '../../files/extents.js';
+import { decodeExtents, encodeExtents, EXTENT_BYTES } from '../../files/extents.js';
 import type { Extent } from '../../files/extents.js';
 import type { Put } from '../../files/value-file-frames.js';
 import { extentsNameOf, isValueFile, SHARED_DIRECTORY, sharedNameOf } from '../../files/value-file-names.js';
@@ -261,8 +262,8 @@ function piecesOf(extents: readonly Extent[], parts: readonly Part[]): Map<numbe
   let partOffset = 0;
   for (const part of parts) {
     const end = part.position + part.length;
-    const first = firstIndexWhere(extents, ({ position, length }) => position + length > part.position);
-    const last = firstIndexWhere(extents, ({ position }) => position >= end);
+    const first = firstNotBefore(extents, ({ position, length }) => position + length <= part.position);
+    const last = firstNotBefore(extents, ({ position }) => position < end, first);
     for (const extent of extents.slice(first, last)) {
       const position = Math.max(extent.position, part.position);
       const length = Math.min(extent.position + extent.length, end) - position;
