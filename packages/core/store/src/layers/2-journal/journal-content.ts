@@ -14,7 +14,7 @@ import { readLog, soleDataOf } from '../../files/write-ahead-log.js';
 import type { Fault } from '../../files/write-ahead-log.js';
 import { readWhole, undefinedIfMissing } from '../3-value-files/sparse-value-files.js';
 import { decodeJournalRecord, decodePutsHead } from './journal-records.js';
-import type { JournalRecord } from './journal-records.js';
+import type { JournalRecord, Reference } from './journal-records.js';
 
 /** An empty file that exists while a process that supports the journal opens the directory. */
 export const OPENING = 'opening';
@@ -136,7 +136,7 @@ function withSharedValues(
     for (const { key, value, reference } of event.puts) {
       const stored = reference === undefined ? value : shared.subarray(reference.at, reference.at + reference.length);
       const isCutOff = stored.length < (reference?.length ?? 0);
-      const intact = reference === undefined || isSettled || isCutOff ? stored : verified(stored, reference.crc32c);
+      const intact = reference === undefined || isSettled || isCutOff ? stored : verifiedValue(stored, reference);
       if (isCutOff || intact === undefined) {
         const reason = `the value at byte ${reference?.at} of ${name} is ${isCutOff ? 'missing' : 'corrupt'}`;
         return { kind: 'damaged', from: file.bytes, reason, lostPuts: event, isInSharedFile: true };
@@ -147,6 +147,14 @@ function withSharedValues(
     return isSettled ? event : { ...event, puts };
   });
   return { ...file, events, correctedBits };
+}
+
+/** Like `verified`. */
+function verifiedValue(stored: Buffer, { checkedFrom, crc32c }: Reference): Buffer | undefined {
+  const rotated = (bytes: Buffer, by: number): Buffer => Buffer.concat([bytes.subarray(by), bytes.subarray(0, by)]);
+  const checked = rotated(stored, checkedFrom);
+  const intact = verified(checked, crc32c);
+  return intact === checked ? stored : intact && rotated(intact, stored.length - checkedFrom);
 }
 
 function parseFile(name: string, stored: Buffer): ReadFile {

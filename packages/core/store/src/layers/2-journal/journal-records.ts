@@ -7,7 +7,8 @@
  *   end      4, append                                     the last record of a file
  *   shared   5, append, sequence, store, (key, 0, value or key, 1, reference) …    like puts
  *
- * A reference locates a value in the journal file's shared file: its id, the position, uint32 length and uint32 CRC32C.
+ * A reference locates a value in the journal file's shared file: its id, the position, and the three uint32
+ * of Reference.
  *
  * `append` is the file position at which the write that contains the record began; everything before it was synced by
  * then. The kind is one byte, numbers are uint48, and strings and bytes have a uint32 length prefix; all big-endian.
@@ -16,6 +17,8 @@ import type { Entry, SharedPlace, StoreOperation } from '../../api/key-value-sto
 
 export interface Reference extends SharedPlace {
   readonly length: number;
+  /** The checksum covers the bytes from here on and then those before, which reuses the checksum that a batch has. */
+  readonly checkedFrom: number;
   readonly crc32c: number;
 }
 
@@ -35,7 +38,7 @@ const SETTLED = 3;
 const END = 4;
 const SHARED = 5;
 const [INLINE, REFERENCED] = [0, 1];
-const REFERENCE_BYTES = 20;
+const REFERENCE_BYTES = 24;
 const NUMBER_BYTES = 6;
 const LENGTH_BYTES = 4;
 const APPEND_AT = 1;
@@ -97,9 +100,9 @@ export function encodeJournalRecord(record: NewRecord, append: number, target: B
   return target.subarray(0, end);
 }
 
-function writeReference({ file, at, length, crc32c }: Reference, target: Buffer, start: number): number {
+function writeReference({ file, at, length, checkedFrom, crc32c }: Reference, target: Buffer, start: number): number {
   const end = target.writeUIntBE(at, target.writeUIntBE(file, start, NUMBER_BYTES), NUMBER_BYTES);
-  return target.writeUInt32BE(crc32c, target.writeUInt32BE(length, end));
+  return target.writeUInt32BE(crc32c, target.writeUInt32BE(checkedFrom, target.writeUInt32BE(length, end)));
 }
 
 function writeSized(bytes: Uint8Array, target: Buffer, at: number): number {
@@ -175,7 +178,13 @@ class Reader {
   }
 
   reference(): Reference {
-    return { file: this.number(), at: this.number(), length: this.number(4), crc32c: this.number(4) };
+    return {
+      file: this.number(),
+      at: this.number(),
+      length: this.number(4),
+      checkedFrom: this.number(4),
+      crc32c: this.number(4),
+    };
   }
 
   bytes(): Buffer {

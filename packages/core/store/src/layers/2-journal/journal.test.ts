@@ -15,6 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { deferred, DISPOSABLE, MemoryBudget, SeededRandom, VirtualTime } from '@barnabas/common';
+import { crc32c } from '@barnabas/protocol';
 import * as fc from 'fast-check';
 import {
   findJournal,
@@ -661,6 +662,11 @@ describe('shared files', () => {
   const valueOf = (name: string, key: number) => `${name}${key}`.padEnd(key % 5 === 4 ? 9 : 3000, `<${name}>`);
   const expected = (name: string, count = 20) =>
     Array.from({ length: count }, (_, key) => `${key}=${valueOf(name, key)}`);
+  /** With a known checksum, as a batch has it. */
+  const putOf = (name: string, key: number): StoreOperation => {
+    const value = Buffer.from(valueOf(name, key));
+    return { type: 'put', key: keyOf(key), value, known: { from: 5, crc32c: crc32c(value.subarray(5)) } };
+  };
   type World = Awaited<ReturnType<typeof begin>>;
 
   async function sweep({ stores }: World): Promise<void> {
@@ -693,9 +699,7 @@ describe('shared files', () => {
       const stores = await Promise.all(['a', 'b'].map((name) => world.stores.open(at(name))));
       for (const store of stores) await store.sync();
       for (let key = 0; key < 20; key++)
-        await Promise.all(
-          stores.map((store, index) => store.write([put(key, valueOf('ab'[index] ?? '', key))], SYNCED)),
-        );
+        await Promise.all(stores.map((store, index) => store.write([putOf('ab'[index] ?? '', key)], SYNCED)));
       if (closes) for (const store of stores) await store.close();
     }
     /** Leaves the puts in the journal, as a killed process does. */

@@ -44,10 +44,12 @@ export class SharedWriter {
     const written = file.write(values, this.#end, { sync: true });
     // While the disk works.
     for (const record of sorted) {
-      record.references = record.puts.map(({ value }) => {
+      record.references = record.puts.map(({ value, known }) => {
         if (!isLarge(value)) return undefined;
         this.#end += value.length;
-        return { file: id, at: this.#end - value.length, length: value.length, crc32c: crc32c(value) };
+        const { length } = value;
+        const crc = known === undefined ? crc32c(value) : crc32c(value.subarray(0, known.from), known.crc32c);
+        return { file: id, at: this.#end - length, length, checkedFrom: known?.from ?? 0, crc32c: crc };
       });
     }
     await written;
