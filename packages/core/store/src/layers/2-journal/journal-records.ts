@@ -23,7 +23,7 @@ export interface Reference extends SharedPlace {
 }
 
 /** The value is empty if there is a reference. */
-export type JournalEntry = Entry & { readonly reference?: Reference };
+type JournalEntry = Entry & { readonly reference?: Reference };
 
 export type JournalRecord = { readonly append: number } & (
   | { readonly kind: 'begin'; readonly stamp: string }
