@@ -128,6 +128,11 @@ export async function beginJournal(
     ...owner,
     memory: options.memory,
     mayShare: options.mayUseSharedFiles,
+    onSharedFileLost: (path) =>
+      logger.error('A shared file of a log directory is missing; some partitions have lost batches', {
+        path,
+        action: 'restore the file, or run "barnabas scrub start" to repair the partitions from other replicas',
+      }),
     onJournalFailed: reporter(
       'Failed to write or remove a journal file',
       'check the disk; no records are lost, but writes are slower while each log syncs separately',

@@ -81,6 +81,7 @@ async function begin(
       beforeReplay: async () => undefined,
       isAllowed: () => true,
       mayShare: () => mayShare,
+      onSharedFileLost: (path) => failures.push(path),
       onFlushFailed: (location) => failures.push(location),
       onJournalFailed: () => failures.push('journal'),
     },
@@ -807,6 +808,27 @@ describe('shared files', () => {
       const name = (await readdir(at('a'))).find((each) => each.endsWith('.extents'));
       await change(at(`a/${name}`), (bytes) => bytes.fill(7, 24, 34).writeUInt8(bytes.readUInt8(15) ^ 4, 15));
       expect(await read('a')).toEqual(expected('a').with(1, `1=${'\0'.repeat(3000)}`));
+    });
+
+    test('a start reports a missing file once, but not a dissolved one', async () => {
+      await stop();
+      await start({ ...limits, maxBytes: 200_000 });
+      await write();
+      await restart();
+      const [lost = ''] = await sharedFiles();
+      await rm(lost);
+      await sweep(world);
+      expect(world.failures).toEqual([lost]);
+
+      await world.stores.destroy(at('a'), DISPOSABLE.temporary);
+      await sweep(world);
+      const store = await world.stores.open(at('b'));
+      await store.sync();
+      await store.write([putOf('b', 20)], SYNCED);
+      await store.close();
+      await restart();
+      await sweep(world);
+      expect(world.failures).toEqual([lost]);
     });
 
     test('a replay corrects a flipped bit in a value', async () => {

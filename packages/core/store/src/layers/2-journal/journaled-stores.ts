@@ -51,6 +51,8 @@ export interface JournalEnvironment {
   readonly mayShare?: (() => boolean) | undefined;
   /** A shared file could not be dissolved or removed, so its space is not freed. Defaults to `onJournalFailed`. */
   readonly onCleanupFailed?: (error: unknown) => void;
+  /** See SharedFilesOptions.onLost. */
+  readonly onSharedFileLost?: (path: string) => void;
   /** The files of this database may have changed, so its last seal is outdated. */
   readonly onChanged: (location: string) => void;
   /** Lets the owner resume and flush a closed store whose puts would otherwise be replayed. Must not reject. */
@@ -112,8 +114,9 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
     this.#memory = new ShrinkableMemory(environment.memory, 'journal', (bytes) => this.#shrink(bytes));
     const { sharing = NO_SHARING } = options;
     const { onChanged, mayShare = () => false, onCleanupFailed: onFailed = environment.onJournalFailed } = environment;
+    const { onSharedFileLost: onLost = () => undefined } = environment;
     const pinned = found.content.files.flatMap(({ sharedFile }) => sharedFile ?? []);
-    this.shared = new SharedFiles(factory.sparse, directory, pinned, { ...sharing, onChanged, onFailed });
+    this.shared = new SharedFiles(factory.sparse, directory, pinned, { ...sharing, onChanged, onFailed, onLost });
     const events: JournalEvents = {
       onWritten: (weight) => {
         // A nearly empty journal needs no flushes, least of all just after a start.

@@ -15,6 +15,7 @@ import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { firstNotBefore } from '@barnabas/common';
 import type { ValueFile, ValueFiles } from '../../api/key-value-store.js';
+import type { Extent } from '../../files/extents.js';
 import { SHARED_DIRECTORY, sharedIdOf, sharedNameOf } from '../../files/value-file-names.js';
 import type { Holder, IdRange } from './extent-holders.js';
 import { SparseValueFiles, undefinedIfMissing, withFile } from './sparse-value-files.js';
@@ -26,6 +27,8 @@ export interface SharedFilesOptions {
   /** The files of this store have changed. */
   readonly onChanged: (location: string) => void;
   readonly onFailed: (error: unknown) => void;
+  /** A file that a store needs is missing. Called once for each file. */
+  readonly onLost: (path: string) => void;
 }
 
 /** An id is a sequence number followed by random bits, because the sequence restarts in a directory without files. */
@@ -45,6 +48,8 @@ export class SharedFiles {
   readonly #fresh = new Set<number>();
   readonly #suspect = new Set<number>();
   readonly #toDissolve = new Map<number, { readonly neededBytes: number; readonly dueRun: number }>();
+  /** Files that extents name, but that do not exist. */
+  readonly #absent = new Set<number>();
   #lastId = 0;
   #listing: Promise<void> | undefined;
   #runs = 0;
@@ -69,6 +74,7 @@ export class SharedFiles {
     await this.context.disk.reserve(this.#location);
     const id = (Math.floor(this.#lastId / RANDOM_IDS) + 1) * RANDOM_IDS + randomInt(RANDOM_IDS);
     this.#lastId = id;
+    this.#pinned.add(id);
     try {
       return { id, file: await this.#files.create(sharedNameOf(id)) };
     } catch (error) {
@@ -149,6 +155,7 @@ export class SharedFiles {
     if (needed.size === 0) return true;
     const isComplete = await this.#visitHolders([...needed.keys()], async (files, holder) => {
       const extents = await files.extentsOf(holder.name);
+      if (!holder.isRead) await this.#reportLost(files, holder, extents);
       if (this.context.holders.has(holder))
         this.context.holders.added(holder.location, holder.name, extents).isRead = true;
       for (const { file, length } of extents) if (needed.has(file)) needed.set(file, (needed.get(file) ?? 0) + length);
@@ -163,9 +170,23 @@ export class SharedFiles {
     return true;
   }
 
+  /** An absent file was dissolved, or else is lost. */
+  async #reportLost(files: SparseValueFiles, { name }: Holder, extents: readonly Extent[]): Promise<void> {
+    for (const extent of extents) {
+      const { file } = extent;
+      if (this.#released.has(file) || this.#pinned.has(file) || this.#absent.has(file)) continue;
+      if (await files.isUnfilled(name, extent)) this.options.onLost(join(this.#location, sharedNameOf(file)));
+      this.#absent.add(file);
+    }
+  }
+
   async #schedule(id: number, neededBytes: number): Promise<void> {
     const size = await withFile(this.#files, sharedNameOf(id), (file) => file.size()).catch(undefinedIfMissing);
-    if (size === undefined) return this.#remove(id);
+    if (size === undefined) {
+      this.options.onLost(join(this.#location, sharedNameOf(id)));
+      this.#absent.add(id);
+      return this.#remove(id);
+    }
     const isSmall = size < this.options.minFileBytes;
     if (neededBytes >= size && !isSmall) return;
     const dueRun = this.#toDissolve.get(id)?.dueRun ?? this.#runs + (isSmall ? 0 : GRACE_RUNS);

@@ -16,6 +16,7 @@ import { StoreError } from '../../api/errors.js';
 import type { Disk, SharedPlaces, ValueFile, ValueFiles } from '../../api/key-value-store.js';
 import { decodeExtents, encodeExtents, EXTENT_BYTES } from '../../files/extents.js';
 import type { Extent } from '../../files/extents.js';
+import { isZero } from '../../files/torn-writes.js';
 import type { Put } from '../../files/value-file-frames.js';
 import { extentsNameOf, isValueFile, SHARED_DIRECTORY, sharedNameOf } from '../../files/value-file-names.js';
 import { writeInSteps } from '../../memory/memory-value-files.js';
@@ -110,6 +111,12 @@ export class SparseValueFiles implements ValueFiles {
   /** Rejects with 'not-found' if the file has none. */
   async extentsOf(name: string): Promise<Extent[]> {
     return decodeExtents(await readWhole(this.#files, extentsNameOf(name))).extents;
+  }
+
+  /** Whether the value file has a hole for this extent, rather than its value. */
+  async isUnfilled(name: string, { position, length }: Extent): Promise<boolean> {
+    const bytes = await withFile(this.#files, name, (file) => file.read(position, length - 1));
+    return bytes.length > 0 && isZero(bytes);
   }
 
   /** Writes the values that are in the given shared files into their holes, and syncs them. */
