@@ -170,7 +170,10 @@ async function verifyClean(drill: Drill): Promise<void> {
     [0, 0, 0, 0],
     'damage was left',
   );
-  for (const topic of [TOPIC, NEIGHBOURS]) await drill.command('topics', 'verify-replicas', topic);
+  await drill.command('topics', 'verify-replicas', TOPIC);
+  // The command also fails while leaders return to the broker that was restarted last.
+  const areEqual = () => drill.command('topics', 'verify-replicas', NEIGHBOURS).then(() => true);
+  await until(areEqual, { what: 'equal replicas of the neighbours', ...WAIT });
   console.log(await drill.command('scrub', 'status'));
   for (const node of [...cluster.of('controller'), ...cluster.of('broker')]) {
     assert((await drill.metric(node, 'barnabas_scrub_last_verified_timestamp_seconds')) > 0);
