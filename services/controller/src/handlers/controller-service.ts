@@ -152,7 +152,7 @@ async function brokerHeartbeat(
   const hasNoDisk = request.haveAllDisksFailed === true || request.stalledDisks?.areAllHung === true;
   runtime.full.recordHeartbeat(broker.id, request.fullReplicas?.topics ?? [], hasNoDisk);
   // The offset must include the last slice of the broker's leaderships.
-  if (request.wantShutDown && broker.inControlledShutdown && !runtime.cluster.hasPendingElections)
+  if (request.wantShutDown && broker.inControlledShutdown && runtime.areElectionsStaged)
     runtime.sessions.shutsDownAt(broker, image.offset, now);
   const response = await runtime.submit(
     (latest) => runtime.cluster.heartbeat(latest, request, runtime.now()),

@@ -180,6 +180,11 @@ export class ControllerRuntime implements StateMachine {
     return this.#queue.term !== undefined;
   }
 
+  /** Whether the latest image has the last slice of all elections so far. */
+  get areElectionsStaged(): boolean {
+    return !this.cluster.hasPendingElections && !this.#queue.hasUnstagedRecords;
+  }
+
   /** The quorum as this controller knows it. */
   get quorum(): QuorumView {
     return quorumView(this.#raft, this.#endpoint);

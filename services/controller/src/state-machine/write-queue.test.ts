@@ -311,6 +311,23 @@ describe('slices', () => {
     expect(await commitAll()).toEqual(['a', 'heartbeat', 'b', 'c']);
   });
 
+  test.each([1, 2])('nothing is proposed if leadership ends in pause %d of a long group', async (pauses) => {
+    let remaining = pauses;
+    class Deposing extends TimeSlicer {
+      override get isOver(): boolean {
+        return true;
+      }
+      override async nextTurn(): Promise<void> {
+        if (--remaining > 0) return;
+        queue.deactivate();
+        timeline.dropStaged();
+      }
+    }
+    createQueue({ slicer: new Deposing(() => 0, queueMicrotask) });
+    expect(await outcomes(submit('a'))).toEqual(['NOT_CONTROLLER']);
+    expect([proposals, timeline.latest.offset]).toEqual([[], 0]);
+  });
+
   test('the backlog gets one slice in each group, and starts again after a rejected proposal', async () => {
     createQueue({ backlog: backlogOf('x', 'y', 'z') });
     const rejected = submit('a');

@@ -19,7 +19,7 @@ import { InvariantError, assert, present, toError } from '@barnabas/common';
 import type { Clock, TimeSlicer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import type { MetadataImage } from '@barnabas/metadata';
-import type { Decision, Timeline, Unit } from '../core/index.js';
+import type { Batch, Decision, Timeline, Unit } from '../core/index.js';
 import { encodeCommand, packUnits } from './raft-command.js';
 import { RecentChanges } from './recent-changes.js';
 
@@ -76,6 +76,7 @@ export class WriteQueue {
   #running = false;
   #jobs: Job[] = [];
   #decidedAtMs = 0;
+  #hasUnstagedRecords = false;
   /** After a rejected proposal, the backlog waits for the next request instead of being retried in a loop. */
   #isBacklogHeld = false;
   /** Commands of the in-flight group, oldest first. */
@@ -92,6 +93,11 @@ export class WriteQueue {
   /** The monotonic time at which the in-flight group was decided. */
   get decidedAtMs(): number {
     return this.#decidedAtMs;
+  }
+
+  /** Whether records were decided that the timeline's latest image does not have yet. */
+  get hasUnstagedRecords(): boolean {
+    return this.#hasUnstagedRecords;
   }
 
   activate(term: number): void {
@@ -215,8 +221,7 @@ export class WriteQueue {
     }
     const rest = this.#jobs.slice(group.length);
     this.#jobs = [...rest.filter(({ isUrgent }) => isUrgent), ...rest.filter(({ isUrgent }) => !isUrgent)];
-    this.#stage(draft, term);
-    const rejection = await this.#commit(term);
+    const rejection = draft.units.length === 0 ? undefined : await this.#commit(draft, term);
     for (const { job, respond } of decisions) {
       if (rejection === undefined) respond();
       else job.fail(rejection);
@@ -234,19 +239,33 @@ export class WriteQueue {
     }
   }
 
-  /** Stages the group's records in as few commands as possible. */
-  #stage({ image, units }: Draft, term: number): void {
+  /** Stages the group's records in as few batches as possible. */
+  #stage({ image, units }: Draft, term: number): Batch[] {
     const { timeline } = this.options;
-    for (const records of packUnits(units)) this.#inFlight.push(encodeCommand(timeline.stage(records, term)));
+    const batches = packUnits(units).map((records) => timeline.stage(records, term));
     assert(timeline.latest.offset === image.offset, 'the staged image matches the decided image', {
       staged: timeline.latest.offset,
       decided: image.offset,
     });
+    return batches;
   }
 
-  /** Proposes the staged commands. Returns the error if they are not known to be committed. */
-  async #commit(term: number): Promise<BarnabasError | undefined> {
-    if (this.#inFlight.length === 0) return undefined;
+  /**
+   * Stages and proposes the group. Returns the error if it is not known to be committed. A new topic cannot be cut into
+   * slices, so deciding, staging and encoding each get their own turn if they need it.
+   */
+  async #commit(draft: Draft, term: number): Promise<BarnabasError | undefined> {
+    const { slicer, notController } = this.options;
+    this.#hasUnstagedRecords = true;
+    if (slicer?.isOver === true) await slicer.nextTurn();
+    this.#hasUnstagedRecords = false;
+    if (this.#term !== term) return notController();
+    // The first look in a turn starts the slicer's clock.
+    const wasOver = slicer?.isOver === true;
+    const batches = this.#stage(draft, term);
+    if (slicer !== undefined && (wasOver || slicer.isOver)) await slicer.nextTurn();
+    if (this.#term !== term) return notController();
+    for (const batch of batches) this.#inFlight.push(encodeCommand(batch));
     try {
       await this.options.propose([...this.#inFlight], term);
       return undefined;
