@@ -97,7 +97,8 @@ export class Cluster {
 
   /** Stops the broker gracefully, which moves its leaderships to other brokers, and starts it again. */
   async restartBroker(id: number): Promise<void> {
-    await this.#nodes.stop(`broker-${id}`);
+    // After its grace period, a broker leaves its databases open until the process exits, and this process does not.
+    await this.#nodes.stop(`broker-${id}`, 60_000);
     await this.startBroker(id);
   }
 

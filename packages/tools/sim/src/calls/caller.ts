@@ -40,7 +40,7 @@ export class Caller {
       };
       world.ledger.began(call);
       for (let attempt = 1; ; attempt++) {
-        // Some responses are lost on their way to the application.
+        // Some responses are lost in flight to the application.
         const isOver = (await this.#attempt(call)) && rng.chance(0.6);
         if (isOver || call.idempotencyKey === undefined || attempt === MAX_ATTEMPTS) break;
         world.counters.count('calls retried');
