@@ -308,7 +308,21 @@ describe('slices', () => {
     for (const name of ['a', 'b', 'c']) void submit(name);
     void queue.submit(topic('heartbeat'), 1000, undefined, URGENT);
     await new Promise(setImmediate);
-    expect(await commitAll()).toEqual(['a', 'heartbeat', 'b', 'c']);
+    expect(await commitAll()).toEqual(['a,heartbeat', 'b', 'c']);
+  });
+
+  test('all waiting heartbeats are answered with the next slice, however slow the requests before them are', async () => {
+    createQueue({ backlog: backlogOf('x', 'y') });
+    const slow = () => {
+      clock.advance(20);
+      return { units: [], response: 'done' };
+    };
+    const requests = [queue.submit(slow, 60_000), queue.submit(slow, 60_000)];
+    const heartbeats = Array.from({ length: 200 }, () => queue.submit(slow, 60_000, undefined, URGENT));
+    await outcomes(...requests);
+    commit(proposals.shift());
+    expect(new Set(await outcomes(...heartbeats))).toEqual(new Set(['done']));
+    expect(await outcomes(...requests)).toEqual(['done', 'pending']);
   });
 
   test.each([1, 2])('nothing is proposed if leadership ends in pause %d of a long group', async (pauses) => {

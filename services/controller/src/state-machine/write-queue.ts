@@ -70,6 +70,9 @@ interface Draft {
 const MAX_WAITING = 20_000;
 /** Maximum requests decided in one turn, so that a burst does not delay heartbeats for long. */
 const MAX_GROUP = 1_000;
+const BESIDE_SLICE_MS = 10;
+/** Urgent requests join a group whose time is up until they have made this many changes. Most heartbeats make none. */
+const MAX_LATE_UNITS = 16;
 
 export class WriteQueue {
   #term: number | undefined;
@@ -211,15 +214,25 @@ export class WriteQueue {
     const { clock, timeline, backlog, slicer } = this.options;
     this.#decidedAtMs = clock.monotonic();
     const draft: Draft = { image: timeline.latest, units: [] };
-    if (this.#hasBacklog && backlog !== undefined) addTo(draft, backlog.decideSlice(draft.image));
+    const hasSlice = this.#hasBacklog;
+    if (hasSlice && backlog !== undefined) addTo(draft, backlog.decideSlice(draft.image));
     const decisions: { readonly job: Job; readonly respond: () => void }[] = [];
+    const rest: Job[] = [];
+    // A slice uses up the turn, so the requests beside it need time of their own.
+    const endMs = clock.monotonic() + BESIDE_SLICE_MS;
+    let isOver = false;
+    let lateUnits = 0;
     for (const job of this.#jobs) {
-      const isFull = slicer?.isOver === true || group.length >= MAX_GROUP;
-      if (isFull && group.length > 0) break;
+      isOver ||= (hasSlice ? clock.monotonic() >= endMs : slicer?.isOver === true) && group.length > 0;
+      if (group.length >= MAX_GROUP || (isOver && (!job.isUrgent || lateUnits >= MAX_LATE_UNITS))) {
+        rest.push(job);
+        continue;
+      }
+      const before = draft.units.length;
       group.push(job);
       decisions.push({ job, respond: this.#decide(job, draft) });
+      if (isOver) lateUnits += draft.units.length - before;
     }
-    const rest = this.#jobs.slice(group.length);
     this.#jobs = [...rest.filter(({ isUrgent }) => isUrgent), ...rest.filter(({ isUrgent }) => !isUrgent)];
     const rejection = draft.units.length === 0 ? undefined : await this.#commit(draft, term);
     for (const { job, respond } of decisions) {
