@@ -127,27 +127,41 @@ func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 	})
 }
 
-func (c *Client) topics(call adminCall, names ...string) ([]*pb.Topic, error) {
+func (c *Client) metadata(call adminCall, request *pb.GetMetadataRequest) (*pb.GetMetadataResponse, error) {
 	response := &pb.GetMetadataResponse{}
-	err := call(pb.MetadataService_GetMetadata_FullMethodName, &pb.GetMetadataRequest{Topics: names}, response)
+	err := call(pb.MetadataService_GetMetadata_FullMethodName, request, response)
 	if err == nil && response.MetadataOffset < c.metadataOffset.Load() {
 		return nil, transient("BROKER_NOT_AVAILABLE", "the gateway has not seen this client's last change yet")
 	}
-	return response.Topics, err
+	return response, err
 }
 
 // ListTopics returns the sorted names of all topics except the internal ones.
 func (c *Client) ListTopics(ctx context.Context) (names []string, err error) {
 	err = c.administer(ctx, "list topics", func(call adminCall) error {
-		topics, err := c.topics(call)
-		for _, topic := range topics {
-			if !topic.Internal {
-				names = append(names, topic.Name)
+		names = nil
+		pageSize, summaries := int32(10_000), true
+		request := &pb.GetMetadataRequest{PageSize: &pageSize, Summaries: &summaries}
+		for {
+			page, err := c.metadata(call, request)
+			if err != nil {
+				names = nil
+				return err
 			}
+			for _, topic := range page.Topics {
+				if !topic.Internal {
+					names = append(names, topic.Name)
+				}
+			}
+			if page.NextPageToken == nil {
+				return nil
+			}
+			request.PageToken = page.NextPageToken
 		}
-		return err
 	})
 	slices.Sort(names)
+	// A node of an earlier release returns all topics, even if it is asked to continue the list.
+	names = slices.Compact(names)
 	return names, err
 }
 
@@ -155,7 +169,8 @@ func (c *Client) ListTopics(ctx context.Context) (names []string, err error) {
 func (c *Client) DescribeTopic(ctx context.Context, name string) (description *TopicDescription, err error) {
 	resource := &pb.ConfigResource{Type: pb.ConfigResourceType_CONFIG_RESOURCE_TYPE_TOPIC, Name: name}
 	err = c.administer(ctx, fmt.Sprintf("describe topic %q", name), func(call adminCall) error {
-		topics, err := c.topics(call, name)
+		response, err := c.metadata(call, &pb.GetMetadataRequest{Topics: []string{name}})
+		topics := response.GetTopics()
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,8 @@ import { freePorts } from '@barnabas/node/free-ports';
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
+import { measureHealthWithoutZone, measureLists } from './large-lists.js';
+import type { Gateway } from './large-lists.js';
 import type { ProbedNodes } from './probed-nodes.js';
 import { rackOf, StandIns } from './stand-ins.js';
 
@@ -23,7 +25,7 @@ export interface ClusterSize {
 const topicName = (index: number): string => `team.orders.events-${index}`;
 
 export async function measureLargeCluster(nodes: ProbedNodes, size: ClusterSize): Promise<void> {
-  const ports = await freePorts('127.0.0.1', 3);
+  const [httpPort = 0, kafkaPort = 0, ...ports] = await freePorts('127.0.0.1', 5);
   const addresses = ports.map((port) => `127.0.0.1:${port}`);
   const quorum = { 'controller.quorum.voters': addresses.map((address, index) => `${index + 1}@${address}`).join() };
   await Promise.all(
@@ -33,7 +35,10 @@ export async function measureLargeCluster(nodes: ProbedNodes, size: ClusterSize)
     }),
   );
   const [standIns, connector] = [new StandIns(addresses), createConnector()];
-  const startGateway = () => nodes.start('gateway', ['--role', 'gateway', '--port', '0'], quorum);
+  const startGateway = async (): Promise<Gateway> => {
+    const args = ['--role', 'gateway', '--port', '0', '--http-port', `${httpPort}`, '--kafka-port', `${kafkaPort}`];
+    return { address: await nodes.start('gateway', args, quorum), httpPort, kafkaPort };
+  };
   try {
     await runSteps({ nodes, standIns, connector, startGateway }, size);
   } finally {
@@ -46,7 +51,7 @@ interface Cluster {
   readonly nodes: ProbedNodes;
   readonly standIns: StandIns;
   readonly connector: Connector;
-  readonly startGateway: () => Promise<string>;
+  readonly startGateway: () => Promise<Gateway>;
 }
 
 async function runSteps({ nodes, standIns, connector, startGateway }: Cluster, size: ClusterSize): Promise<void> {
@@ -70,12 +75,14 @@ async function runSteps({ nodes, standIns, connector, startGateway }: Cluster, s
     }
   });
   await nodes.measure('a topic of 10,000 partitions', 'controller', () => create(['large'], PER_REQUEST));
-  let gateway = '';
+  let gateway: Gateway = { address: '', httpPort: 0, kafkaPort: 0 };
   await nodes.measure('a gateway starts', 'controller', async () => (gateway = await startGateway()));
   await nodes.measure('no change', 'controller', () => sleep(5_000));
+  const total = topics * PER_TOPIC + PER_REQUEST;
+  await measureLists(nodes, gateway, total);
 
   const before = await standIns.quorum();
-  const metadata = connector.channel(gateway).client(v1.MetadataServiceDefinition);
+  const metadata = connector.channel(gateway.address).client(v1.MetadataServiceDefinition);
   let checked = 0;
   await nodes.measure('a zone is lost', 'controller', () => {
     standIns.silentRacks.add(LOST_RACK);
@@ -94,6 +101,7 @@ async function runSteps({ nodes, standIns, connector, startGateway }: Cluster, s
   });
   const after = await standIns.quorum();
   if (after.term !== before.term) throw new Error(`The loss of a zone caused ${after.term - before.term} elections.`);
+  await measureHealthWithoutZone(nodes, gateway, total);
 
   await nodes.kill(`controller-${after.id}`);
   await nodes.measure('the active controller fails', 'controller', async () => {

@@ -3270,9 +3270,16 @@ func (x *LostOffsets) GetToOffset() int64 {
 type DescribeReplicasRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions to describe; empty means all.
-	Topics        []*TopicPartitions `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Topics []*TopicPartitions `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	// Requests one page, of at most this many partitions (10,000 at most). Absent or 0 for the whole list.
+	PageSize *int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3,oneof" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous page. Absent for the first page.
+	PageToken *string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3,oneof" json:"page_token,omitempty"`
+	// Return only the partitions whose leader reports that they reject writes. Partitions without a leader, and those of
+	// a leader that does not respond, are omitted. `topics` must be empty. Earlier releases ignore it.
+	UnwritableOnly *bool `protobuf:"varint,4,opt,name=unwritable_only,json=unwritableOnly,proto3,oneof" json:"unwritable_only,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DescribeReplicasRequest) Reset() {
@@ -3312,11 +3319,34 @@ func (x *DescribeReplicasRequest) GetTopics() []*TopicPartitions {
 	return nil
 }
 
+func (x *DescribeReplicasRequest) GetPageSize() int32 {
+	if x != nil && x.PageSize != nil {
+		return *x.PageSize
+	}
+	return 0
+}
+
+func (x *DescribeReplicasRequest) GetPageToken() string {
+	if x != nil && x.PageToken != nil {
+		return *x.PageToken
+	}
+	return ""
+}
+
+func (x *DescribeReplicasRequest) GetUnwritableOnly() bool {
+	if x != nil && x.UnwritableOnly != nil {
+		return *x.UnwritableOnly
+	}
+	return false
+}
+
 // The replication progress of each partition.
 type DescribeReplicasResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by topic and partition.
-	Results       []*DescribeReplicasResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	Results []*DescribeReplicasResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	// Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list.
+	NextPageToken *string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3,oneof" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3356,6 +3386,13 @@ func (x *DescribeReplicasResponse) GetResults() []*DescribeReplicasResult {
 		return x.Results
 	}
 	return nil
+}
+
+func (x *DescribeReplicasResponse) GetNextPageToken() string {
+	if x != nil && x.NextPageToken != nil {
+		return *x.NextPageToken
+	}
+	return ""
 }
 
 // The replicas of a partition.
@@ -8280,11 +8317,21 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\vLostOffsets\x12\x1f\n" +
 	"\vfrom_offset\x18\x01 \x01(\x03R\n" +
 	"fromOffset\x12\x1b\n" +
-	"\tto_offset\x18\x02 \x01(\x03R\btoOffset\"O\n" +
+	"\tto_offset\x18\x02 \x01(\x03R\btoOffset\"\xf4\x01\n" +
 	"\x17DescribeReplicasRequest\x124\n" +
-	"\x06topics\x18\x01 \x03(\v2\x1c.barnabas.v1.TopicPartitionsR\x06topics\"Y\n" +
+	"\x06topics\x18\x01 \x03(\v2\x1c.barnabas.v1.TopicPartitionsR\x06topics\x12 \n" +
+	"\tpage_size\x18\x02 \x01(\x05H\x00R\bpageSize\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tH\x01R\tpageToken\x88\x01\x01\x12,\n" +
+	"\x0funwritable_only\x18\x04 \x01(\bH\x02R\x0eunwritableOnly\x88\x01\x01B\f\n" +
+	"\n" +
+	"_page_sizeB\r\n" +
+	"\v_page_tokenB\x12\n" +
+	"\x10_unwritable_only\"\x9a\x01\n" +
 	"\x18DescribeReplicasResponse\x12=\n" +
-	"\aresults\x18\x01 \x03(\v2#.barnabas.v1.DescribeReplicasResultR\aresults\"\xe6\x04\n" +
+	"\aresults\x18\x01 \x03(\v2#.barnabas.v1.DescribeReplicasResultR\aresults\x12+\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tH\x00R\rnextPageToken\x88\x01\x01B\x12\n" +
+	"\x10_next_page_token\"\xe6\x04\n" +
 	"\x16DescribeReplicasResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -9072,6 +9119,8 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[31].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[38].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[39].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[42].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[43].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[44].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[45].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[48].OneofWrappers = []any{}

@@ -3497,7 +3497,11 @@ func (x *DeleteOffsetsResponse) GetUnchanged() bool {
 type ListGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Filter by state; empty means all.
-	States        []GroupState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=barnabas.v1.GroupState" json:"states,omitempty"`
+	States []GroupState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=barnabas.v1.GroupState" json:"states,omitempty"`
+	// Requests one page, of at most this many groups (10,000 at most). Absent or 0 for the whole list.
+	PageSize *int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3,oneof" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous page. Absent for the first page.
+	PageToken     *string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3,oneof" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3539,13 +3543,29 @@ func (x *ListGroupsRequest) GetStates() []GroupState {
 	return nil
 }
 
+func (x *ListGroupsRequest) GetPageSize() int32 {
+	if x != nil && x.PageSize != nil {
+		return *x.PageSize
+	}
+	return 0
+}
+
+func (x *ListGroupsRequest) GetPageToken() string {
+	if x != nil && x.PageToken != nil {
+		return *x.PageToken
+	}
+	return ""
+}
+
 // The matching groups.
 type ListGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by group id.
 	Groups []*ListedGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	// Errors from coordinators that did not respond. Their groups are missing from the list.
-	Errors        []*Error `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
+	Errors []*Error `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
+	// Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list.
+	NextPageToken *string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3,oneof" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3592,6 +3612,13 @@ func (x *ListGroupsResponse) GetErrors() []*Error {
 		return x.Errors
 	}
 	return nil
+}
+
+func (x *ListGroupsResponse) GetNextPageToken() string {
+	if x != nil && x.NextPageToken != nil {
+		return *x.NextPageToken
+	}
+	return ""
 }
 
 // A group in a list.
@@ -5416,12 +5443,20 @@ const file_barnabas_v1_group_service_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12!\n" +
 	"\tunchanged\x18\x0f \x01(\bH\x00R\tunchanged\x88\x01\x01B\f\n" +
 	"\n" +
-	"_unchanged\"D\n" +
+	"_unchanged\"\xa7\x01\n" +
 	"\x11ListGroupsRequest\x12/\n" +
-	"\x06states\x18\x01 \x03(\x0e2\x17.barnabas.v1.GroupStateR\x06states\"r\n" +
+	"\x06states\x18\x01 \x03(\x0e2\x17.barnabas.v1.GroupStateR\x06states\x12 \n" +
+	"\tpage_size\x18\x02 \x01(\x05H\x00R\bpageSize\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tH\x01R\tpageToken\x88\x01\x01B\f\n" +
+	"\n" +
+	"_page_sizeB\r\n" +
+	"\v_page_token\"\xb3\x01\n" +
 	"\x12ListGroupsResponse\x120\n" +
 	"\x06groups\x18\x01 \x03(\v2\x18.barnabas.v1.ListedGroupR\x06groups\x12*\n" +
-	"\x06errors\x18\x02 \x03(\v2\x12.barnabas.v1.ErrorR\x06errors\"\xed\x01\n" +
+	"\x06errors\x18\x02 \x03(\v2\x12.barnabas.v1.ErrorR\x06errors\x12+\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tH\x00R\rnextPageToken\x88\x01\x01B\x12\n" +
+	"\x10_next_page_token\"\xed\x01\n" +
 	"\vListedGroup\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.barnabas.v1.GroupStateR\x05state\x12\x18\n" +
@@ -5850,6 +5885,8 @@ func file_barnabas_v1_group_service_proto_init() {
 	file_barnabas_v1_group_service_proto_msgTypes[35].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[37].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[39].OneofWrappers = []any{}
+	file_barnabas_v1_group_service_proto_msgTypes[40].OneofWrappers = []any{}
+	file_barnabas_v1_group_service_proto_msgTypes[41].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[42].OneofWrappers = []any{}
 	file_barnabas_v1_group_service_proto_msgTypes[53].OneofWrappers = []any{}
 	type x struct{}

@@ -145,7 +145,9 @@ type Topic struct {
 	Error *Error `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	// The last time that partitions were added to the topic, or to the topic that it mirrors or was restored from. Absent
 	// if no such change is recorded, and from earlier releases.
-	LastGrowth    *PartitionGrowth `protobuf:"bytes,6,opt,name=last_growth,json=lastGrowth,proto3,oneof" json:"last_growth,omitempty"`
+	LastGrowth *PartitionGrowth `protobuf:"bytes,6,opt,name=last_growth,json=lastGrowth,proto3,oneof" json:"last_growth,omitempty"`
+	// Set instead of `partitions` if the request asks for summaries.
+	Summary       *TopicSummary `protobuf:"bytes,7,opt,name=summary,proto3,oneof" json:"summary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -222,6 +224,122 @@ func (x *Topic) GetLastGrowth() *PartitionGrowth {
 	return nil
 }
 
+func (x *Topic) GetSummary() *TopicSummary {
+	if x != nil {
+		return x.Summary
+	}
+	return nil
+}
+
+// The size of a topic, and the numbers of its partitions that have a problem.
+type TopicSummary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of partitions.
+	PartitionCount int32 `protobuf:"varint,1,opt,name=partition_count,json=partitionCount,proto3" json:"partition_count,omitempty"`
+	// Number of replicas of partition 0.
+	ReplicationFactor int32 `protobuf:"varint,2,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
+	// The lowest replication factor of any partition, without the replicas that reassignments are adding.
+	MinReplicationFactor int32 `protobuf:"varint,3,opt,name=min_replication_factor,json=minReplicationFactor,proto3" json:"min_replication_factor,omitempty"`
+	// The partitions without a leader.
+	Leaderless []int32 `protobuf:"varint,4,rep,packed,name=leaderless,proto3" json:"leaderless,omitempty"`
+	// The partitions that have a leader, and fewer in-sync replicas than their replication factor.
+	UnderReplicated []int32 `protobuf:"varint,5,rep,packed,name=under_replicated,json=underReplicated,proto3" json:"under_replicated,omitempty"`
+	// The number of in-sync replicas of each partition in `under_replicated`.
+	IsrSizes []int32 `protobuf:"varint,6,rep,packed,name=isr_sizes,json=isrSizes,proto3" json:"isr_sizes,omitempty"`
+	// The partitions with several replicas that are all on one machine, although the cluster has other machines.
+	OnOneMachine []int32 `protobuf:"varint,7,rep,packed,name=on_one_machine,json=onOneMachine,proto3" json:"on_one_machine,omitempty"`
+	// Number of partitions whose leader is not the preferred one.
+	NotPreferredCount int32 `protobuf:"varint,8,opt,name=not_preferred_count,json=notPreferredCount,proto3" json:"not_preferred_count,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *TopicSummary) Reset() {
+	*x = TopicSummary{}
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicSummary) ProtoMessage() {}
+
+func (x *TopicSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicSummary.ProtoReflect.Descriptor instead.
+func (*TopicSummary) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *TopicSummary) GetPartitionCount() int32 {
+	if x != nil {
+		return x.PartitionCount
+	}
+	return 0
+}
+
+func (x *TopicSummary) GetReplicationFactor() int32 {
+	if x != nil {
+		return x.ReplicationFactor
+	}
+	return 0
+}
+
+func (x *TopicSummary) GetMinReplicationFactor() int32 {
+	if x != nil {
+		return x.MinReplicationFactor
+	}
+	return 0
+}
+
+func (x *TopicSummary) GetLeaderless() []int32 {
+	if x != nil {
+		return x.Leaderless
+	}
+	return nil
+}
+
+func (x *TopicSummary) GetUnderReplicated() []int32 {
+	if x != nil {
+		return x.UnderReplicated
+	}
+	return nil
+}
+
+func (x *TopicSummary) GetIsrSizes() []int32 {
+	if x != nil {
+		return x.IsrSizes
+	}
+	return nil
+}
+
+func (x *TopicSummary) GetOnOneMachine() []int32 {
+	if x != nil {
+		return x.OnOneMachine
+	}
+	return nil
+}
+
+func (x *TopicSummary) GetNotPreferredCount() int32 {
+	if x != nil {
+		return x.NotPreferredCount
+	}
+	return 0
+}
+
 // An addition of partitions to a topic, which moves keys to other partitions.
 type PartitionGrowth struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -235,7 +353,7 @@ type PartitionGrowth struct {
 
 func (x *PartitionGrowth) Reset() {
 	*x = PartitionGrowth{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[2]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -247,7 +365,7 @@ func (x *PartitionGrowth) String() string {
 func (*PartitionGrowth) ProtoMessage() {}
 
 func (x *PartitionGrowth) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[2]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +378,7 @@ func (x *PartitionGrowth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionGrowth.ProtoReflect.Descriptor instead.
 func (*PartitionGrowth) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{2}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PartitionGrowth) GetPreviousCount() int32 {
@@ -311,7 +429,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +441,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +454,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{3}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Partition) GetPartition() int32 {
@@ -437,7 +555,7 @@ type PartitionLineage struct {
 
 func (x *PartitionLineage) Reset() {
 	*x = PartitionLineage{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +567,7 @@ func (x *PartitionLineage) String() string {
 func (*PartitionLineage) ProtoMessage() {}
 
 func (x *PartitionLineage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +580,7 @@ func (x *PartitionLineage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionLineage.ProtoReflect.Descriptor instead.
 func (*PartitionLineage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{4}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PartitionLineage) GetVersion() int32 {
@@ -518,7 +636,7 @@ type AncestorLog struct {
 
 func (x *AncestorLog) Reset() {
 	*x = AncestorLog{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -530,7 +648,7 @@ func (x *AncestorLog) String() string {
 func (*AncestorLog) ProtoMessage() {}
 
 func (x *AncestorLog) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -543,7 +661,7 @@ func (x *AncestorLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AncestorLog.ProtoReflect.Descriptor instead.
 func (*AncestorLog) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{5}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AncestorLog) GetTopicId() string {
@@ -589,7 +707,7 @@ type LostReplica struct {
 
 func (x *LostReplica) Reset() {
 	*x = LostReplica{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -601,7 +719,7 @@ func (x *LostReplica) String() string {
 func (*LostReplica) ProtoMessage() {}
 
 func (x *LostReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -614,7 +732,7 @@ func (x *LostReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostReplica.ProtoReflect.Descriptor instead.
 func (*LostReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{6}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LostReplica) GetBrokerId() int32 {
@@ -646,14 +764,22 @@ type GetMetadataRequest struct {
 	// Create unknown topics, provided that auto.create.topics.enable is true.
 	AllowAutoTopicCreation bool `protobuf:"varint,2,opt,name=allow_auto_topic_creation,json=allowAutoTopicCreation,proto3" json:"allow_auto_topic_creation,omitempty"`
 	// Omit topics from the response.
-	BrokersOnly   bool `protobuf:"varint,3,opt,name=brokers_only,json=brokersOnly,proto3" json:"brokers_only,omitempty"`
+	BrokersOnly bool `protobuf:"varint,3,opt,name=brokers_only,json=brokersOnly,proto3" json:"brokers_only,omitempty"`
+	// Requests one page of all topics, with at most this many partitions (10,000 at most), but at least one topic. A
+	// summary counts as one partition, plus one for every 20 that it covers. Absent or 0 for the whole list. Ignored if
+	// `topics` is not empty.
+	PageSize *int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3,oneof" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous page. Absent for the first page.
+	PageToken *string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3,oneof" json:"page_token,omitempty"`
+	// Describe each topic by its `summary` instead of its `partitions`. Earlier releases ignore it.
+	Summaries     *bool `protobuf:"varint,6,opt,name=summaries,proto3,oneof" json:"summaries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetMetadataRequest) Reset() {
 	*x = GetMetadataRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +791,7 @@ func (x *GetMetadataRequest) String() string {
 func (*GetMetadataRequest) ProtoMessage() {}
 
 func (x *GetMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +804,7 @@ func (x *GetMetadataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetadataRequest.ProtoReflect.Descriptor instead.
 func (*GetMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{7}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetMetadataRequest) GetTopics() []string {
@@ -702,6 +828,27 @@ func (x *GetMetadataRequest) GetBrokersOnly() bool {
 	return false
 }
 
+func (x *GetMetadataRequest) GetPageSize() int32 {
+	if x != nil && x.PageSize != nil {
+		return *x.PageSize
+	}
+	return 0
+}
+
+func (x *GetMetadataRequest) GetPageToken() string {
+	if x != nil && x.PageToken != nil {
+		return *x.PageToken
+	}
+	return ""
+}
+
+func (x *GetMetadataRequest) GetSummaries() bool {
+	if x != nil && x.Summaries != nil {
+		return *x.Summaries
+	}
+	return false
+}
+
 // The brokers and the requested topics.
 type GetMetadataResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -717,14 +864,18 @@ type GetMetadataResponse struct {
 	MetadataOffset int64 `protobuf:"varint,5,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
 	// The node's clock at the time of the response, in milliseconds since the Unix epoch, for clients whose own clock may
 	// be wrong. Absent from older servers.
-	TimeMs        *int64 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3,oneof" json:"time_ms,omitempty"`
+	TimeMs *int64 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3,oneof" json:"time_ms,omitempty"`
+	// Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list.
+	NextPageToken *string `protobuf:"bytes,7,opt,name=next_page_token,json=nextPageToken,proto3,oneof" json:"next_page_token,omitempty"`
+	// With `summaries`: each broker's share of the partitions of the topics in this response.
+	BrokerShares  *BrokerShares `protobuf:"bytes,8,opt,name=broker_shares,json=brokerShares,proto3,oneof" json:"broker_shares,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetMetadataResponse) Reset() {
 	*x = GetMetadataResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +887,7 @@ func (x *GetMetadataResponse) String() string {
 func (*GetMetadataResponse) ProtoMessage() {}
 
 func (x *GetMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +900,7 @@ func (x *GetMetadataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetadataResponse.ProtoReflect.Descriptor instead.
 func (*GetMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{8}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetMetadataResponse) GetClusterId() string {
@@ -794,6 +945,139 @@ func (x *GetMetadataResponse) GetTimeMs() int64 {
 	return 0
 }
 
+func (x *GetMetadataResponse) GetNextPageToken() string {
+	if x != nil && x.NextPageToken != nil {
+		return *x.NextPageToken
+	}
+	return ""
+}
+
+func (x *GetMetadataResponse) GetBrokerShares() *BrokerShares {
+	if x != nil {
+		return x.BrokerShares
+	}
+	return nil
+}
+
+// The partitions of some topics, counted by broker.
+type BrokerShares struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One entry for each registered broker.
+	Brokers       []*BrokerShare `protobuf:"bytes,1,rep,name=brokers,proto3" json:"brokers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BrokerShares) Reset() {
+	*x = BrokerShares{}
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BrokerShares) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BrokerShares) ProtoMessage() {}
+
+func (x *BrokerShares) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BrokerShares.ProtoReflect.Descriptor instead.
+func (*BrokerShares) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *BrokerShares) GetBrokers() []*BrokerShare {
+	if x != nil {
+		return x.Brokers
+	}
+	return nil
+}
+
+// A broker's share of some partitions.
+type BrokerShare struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Broker id.
+	BrokerId int32 `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
+	// Number of partitions that it leads.
+	Leaders int32 `protobuf:"varint,2,opt,name=leaders,proto3" json:"leaders,omitempty"`
+	// Number of replicas that it hosts.
+	Replicas int32 `protobuf:"varint,3,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	// Number of those replicas that are not in sync.
+	OutOfSync     int32 `protobuf:"varint,4,opt,name=out_of_sync,json=outOfSync,proto3" json:"out_of_sync,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BrokerShare) Reset() {
+	*x = BrokerShare{}
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BrokerShare) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BrokerShare) ProtoMessage() {}
+
+func (x *BrokerShare) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BrokerShare.ProtoReflect.Descriptor instead.
+func (*BrokerShare) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *BrokerShare) GetBrokerId() int32 {
+	if x != nil {
+		return x.BrokerId
+	}
+	return 0
+}
+
+func (x *BrokerShare) GetLeaders() int32 {
+	if x != nil {
+		return x.Leaders
+	}
+	return 0
+}
+
+func (x *BrokerShare) GetReplicas() int32 {
+	if x != nil {
+		return x.Replicas
+	}
+	return 0
+}
+
+func (x *BrokerShare) GetOutOfSync() int32 {
+	if x != nil {
+		return x.OutOfSync
+	}
+	return 0
+}
+
 // Starts watching metadata.
 type WatchMetadataRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -805,7 +1089,7 @@ type WatchMetadataRequest struct {
 
 func (x *WatchMetadataRequest) Reset() {
 	*x = WatchMetadataRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +1101,7 @@ func (x *WatchMetadataRequest) String() string {
 func (*WatchMetadataRequest) ProtoMessage() {}
 
 func (x *WatchMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +1114,7 @@ func (x *WatchMetadataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchMetadataRequest.ProtoReflect.Descriptor instead.
 func (*WatchMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{9}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WatchMetadataRequest) GetTopics() []string {
@@ -870,7 +1154,7 @@ type WatchMetadataResponse struct {
 
 func (x *WatchMetadataResponse) Reset() {
 	*x = WatchMetadataResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +1166,7 @@ func (x *WatchMetadataResponse) String() string {
 func (*WatchMetadataResponse) ProtoMessage() {}
 
 func (x *WatchMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +1179,7 @@ func (x *WatchMetadataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchMetadataResponse.ProtoReflect.Descriptor instead.
 func (*WatchMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{10}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WatchMetadataResponse) GetFull() bool {
@@ -970,7 +1254,7 @@ type DescribeClusterRequest struct {
 
 func (x *DescribeClusterRequest) Reset() {
 	*x = DescribeClusterRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1266,7 @@ func (x *DescribeClusterRequest) String() string {
 func (*DescribeClusterRequest) ProtoMessage() {}
 
 func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1279,7 @@ func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{11}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{14}
 }
 
 // The cluster.
@@ -1019,7 +1303,7 @@ type DescribeClusterResponse struct {
 
 func (x *DescribeClusterResponse) Reset() {
 	*x = DescribeClusterResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1315,7 @@ func (x *DescribeClusterResponse) String() string {
 func (*DescribeClusterResponse) ProtoMessage() {}
 
 func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1328,7 @@ func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{12}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DescribeClusterResponse) GetClusterId() string {
@@ -1100,7 +1384,7 @@ type MetadataHistory struct {
 
 func (x *MetadataHistory) Reset() {
 	*x = MetadataHistory{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1112,7 +1396,7 @@ func (x *MetadataHistory) String() string {
 func (*MetadataHistory) ProtoMessage() {}
 
 func (x *MetadataHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1125,7 +1409,7 @@ func (x *MetadataHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataHistory.ProtoReflect.Descriptor instead.
 func (*MetadataHistory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{13}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MetadataHistory) GetBranches() []*HistoryBranch {
@@ -1148,7 +1432,7 @@ type HistoryBranch struct {
 
 func (x *HistoryBranch) Reset() {
 	*x = HistoryBranch{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1444,7 @@ func (x *HistoryBranch) String() string {
 func (*HistoryBranch) ProtoMessage() {}
 
 func (x *HistoryBranch) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1457,7 @@ func (x *HistoryBranch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryBranch.ProtoReflect.Descriptor instead.
 func (*HistoryBranch) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{14}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HistoryBranch) GetId() string {
@@ -1205,7 +1489,7 @@ type ControllerNode struct {
 
 func (x *ControllerNode) Reset() {
 	*x = ControllerNode{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1217,7 +1501,7 @@ func (x *ControllerNode) String() string {
 func (*ControllerNode) ProtoMessage() {}
 
 func (x *ControllerNode) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1230,7 +1514,7 @@ func (x *ControllerNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerNode.ProtoReflect.Descriptor instead.
 func (*ControllerNode) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{15}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ControllerNode) GetId() int32 {
@@ -1269,7 +1553,7 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\x0fdecommissioning\x18\a \x01(\bR\x0fdecommissioning\x12\x1d\n" +
 	"\amachine\x18\b \x01(\tH\x00R\amachine\x88\x01\x01B\n" +
 	"\n" +
-	"\b_machine\"\x88\x02\n" +
+	"\b_machine\"\xce\x02\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1a\n" +
@@ -1279,8 +1563,22 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"partitions\x12(\n" +
 	"\x05error\x18\x05 \x01(\v2\x12.barnabas.v1.ErrorR\x05error\x12B\n" +
 	"\vlast_growth\x18\x06 \x01(\v2\x1c.barnabas.v1.PartitionGrowthH\x00R\n" +
-	"lastGrowth\x88\x01\x01B\x0e\n" +
-	"\f_last_growth\"Q\n" +
+	"lastGrowth\x88\x01\x01\x128\n" +
+	"\asummary\x18\a \x01(\v2\x19.barnabas.v1.TopicSummaryH\x01R\asummary\x88\x01\x01B\x0e\n" +
+	"\f_last_growthB\n" +
+	"\n" +
+	"\b_summary\"\xda\x02\n" +
+	"\fTopicSummary\x12'\n" +
+	"\x0fpartition_count\x18\x01 \x01(\x05R\x0epartitionCount\x12-\n" +
+	"\x12replication_factor\x18\x02 \x01(\x05R\x11replicationFactor\x124\n" +
+	"\x16min_replication_factor\x18\x03 \x01(\x05R\x14minReplicationFactor\x12\x1e\n" +
+	"\n" +
+	"leaderless\x18\x04 \x03(\x05R\n" +
+	"leaderless\x12)\n" +
+	"\x10under_replicated\x18\x05 \x03(\x05R\x0funderReplicated\x12\x1b\n" +
+	"\tisr_sizes\x18\x06 \x03(\x05R\bisrSizes\x12$\n" +
+	"\x0eon_one_machine\x18\a \x03(\x05R\fonOneMachine\x12.\n" +
+	"\x13not_preferred_count\x18\b \x01(\x05R\x11notPreferredCount\"Q\n" +
 	"\x0fPartitionGrowth\x12%\n" +
 	"\x0eprevious_count\x18\x01 \x01(\x05R\rpreviousCount\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"\xd4\x03\n" +
@@ -1319,11 +1617,20 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x1f\n" +
 	"\vfrom_offset\x18\x02 \x01(\x03R\n" +
 	"fromOffset\x12\x1b\n" +
-	"\tto_offset\x18\x03 \x01(\x03R\btoOffset\"\x8a\x01\n" +
+	"\tto_offset\x18\x03 \x01(\x03R\btoOffset\"\x9e\x02\n" +
 	"\x12GetMetadataRequest\x12\x16\n" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x129\n" +
 	"\x19allow_auto_topic_creation\x18\x02 \x01(\bR\x16allowAutoTopicCreation\x12!\n" +
-	"\fbrokers_only\x18\x03 \x01(\bR\vbrokersOnly\"\x87\x02\n" +
+	"\fbrokers_only\x18\x03 \x01(\bR\vbrokersOnly\x12 \n" +
+	"\tpage_size\x18\x04 \x01(\x05H\x00R\bpageSize\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"page_token\x18\x05 \x01(\tH\x01R\tpageToken\x88\x01\x01\x12!\n" +
+	"\tsummaries\x18\x06 \x01(\bH\x02R\tsummaries\x88\x01\x01B\f\n" +
+	"\n" +
+	"_page_sizeB\r\n" +
+	"\v_page_tokenB\f\n" +
+	"\n" +
+	"_summaries\"\x9f\x03\n" +
 	"\x13GetMetadataResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12#\n" +
@@ -1331,9 +1638,20 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\abrokers\x18\x03 \x03(\v2\x13.barnabas.v1.BrokerR\abrokers\x12*\n" +
 	"\x06topics\x18\x04 \x03(\v2\x12.barnabas.v1.TopicR\x06topics\x12'\n" +
 	"\x0fmetadata_offset\x18\x05 \x01(\x03R\x0emetadataOffset\x12\x1c\n" +
-	"\atime_ms\x18\x06 \x01(\x03H\x00R\x06timeMs\x88\x01\x01B\n" +
+	"\atime_ms\x18\x06 \x01(\x03H\x00R\x06timeMs\x88\x01\x01\x12+\n" +
+	"\x0fnext_page_token\x18\a \x01(\tH\x01R\rnextPageToken\x88\x01\x01\x12C\n" +
+	"\rbroker_shares\x18\b \x01(\v2\x19.barnabas.v1.BrokerSharesH\x02R\fbrokerShares\x88\x01\x01B\n" +
 	"\n" +
-	"\b_time_ms\".\n" +
+	"\b_time_msB\x12\n" +
+	"\x10_next_page_tokenB\x10\n" +
+	"\x0e_broker_shares\"B\n" +
+	"\fBrokerShares\x122\n" +
+	"\abrokers\x18\x01 \x03(\v2\x18.barnabas.v1.BrokerShareR\abrokers\"\x80\x01\n" +
+	"\vBrokerShare\x12\x1b\n" +
+	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x18\n" +
+	"\aleaders\x18\x02 \x01(\x05R\aleaders\x12\x1a\n" +
+	"\breplicas\x18\x03 \x01(\x05R\breplicas\x12\x1e\n" +
+	"\vout_of_sync\x18\x04 \x01(\x05R\toutOfSync\".\n" +
 	"\x14WatchMetadataRequest\x12\x16\n" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\"\xf4\x02\n" +
 	"\x15WatchMetadataResponse\x12\x12\n" +
@@ -1387,52 +1705,58 @@ func file_barnabas_v1_metadata_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_metadata_service_proto_rawDescData
 }
 
-var file_barnabas_v1_metadata_service_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_barnabas_v1_metadata_service_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_barnabas_v1_metadata_service_proto_goTypes = []any{
 	(*Broker)(nil),                  // 0: barnabas.v1.Broker
 	(*Topic)(nil),                   // 1: barnabas.v1.Topic
-	(*PartitionGrowth)(nil),         // 2: barnabas.v1.PartitionGrowth
-	(*Partition)(nil),               // 3: barnabas.v1.Partition
-	(*PartitionLineage)(nil),        // 4: barnabas.v1.PartitionLineage
-	(*AncestorLog)(nil),             // 5: barnabas.v1.AncestorLog
-	(*LostReplica)(nil),             // 6: barnabas.v1.LostReplica
-	(*GetMetadataRequest)(nil),      // 7: barnabas.v1.GetMetadataRequest
-	(*GetMetadataResponse)(nil),     // 8: barnabas.v1.GetMetadataResponse
-	(*WatchMetadataRequest)(nil),    // 9: barnabas.v1.WatchMetadataRequest
-	(*WatchMetadataResponse)(nil),   // 10: barnabas.v1.WatchMetadataResponse
-	(*DescribeClusterRequest)(nil),  // 11: barnabas.v1.DescribeClusterRequest
-	(*DescribeClusterResponse)(nil), // 12: barnabas.v1.DescribeClusterResponse
-	(*MetadataHistory)(nil),         // 13: barnabas.v1.MetadataHistory
-	(*HistoryBranch)(nil),           // 14: barnabas.v1.HistoryBranch
-	(*ControllerNode)(nil),          // 15: barnabas.v1.ControllerNode
-	(*Error)(nil),                   // 16: barnabas.v1.Error
+	(*TopicSummary)(nil),            // 2: barnabas.v1.TopicSummary
+	(*PartitionGrowth)(nil),         // 3: barnabas.v1.PartitionGrowth
+	(*Partition)(nil),               // 4: barnabas.v1.Partition
+	(*PartitionLineage)(nil),        // 5: barnabas.v1.PartitionLineage
+	(*AncestorLog)(nil),             // 6: barnabas.v1.AncestorLog
+	(*LostReplica)(nil),             // 7: barnabas.v1.LostReplica
+	(*GetMetadataRequest)(nil),      // 8: barnabas.v1.GetMetadataRequest
+	(*GetMetadataResponse)(nil),     // 9: barnabas.v1.GetMetadataResponse
+	(*BrokerShares)(nil),            // 10: barnabas.v1.BrokerShares
+	(*BrokerShare)(nil),             // 11: barnabas.v1.BrokerShare
+	(*WatchMetadataRequest)(nil),    // 12: barnabas.v1.WatchMetadataRequest
+	(*WatchMetadataResponse)(nil),   // 13: barnabas.v1.WatchMetadataResponse
+	(*DescribeClusterRequest)(nil),  // 14: barnabas.v1.DescribeClusterRequest
+	(*DescribeClusterResponse)(nil), // 15: barnabas.v1.DescribeClusterResponse
+	(*MetadataHistory)(nil),         // 16: barnabas.v1.MetadataHistory
+	(*HistoryBranch)(nil),           // 17: barnabas.v1.HistoryBranch
+	(*ControllerNode)(nil),          // 18: barnabas.v1.ControllerNode
+	(*Error)(nil),                   // 19: barnabas.v1.Error
 }
 var file_barnabas_v1_metadata_service_proto_depIdxs = []int32{
-	3,  // 0: barnabas.v1.Topic.partitions:type_name -> barnabas.v1.Partition
-	16, // 1: barnabas.v1.Topic.error:type_name -> barnabas.v1.Error
-	2,  // 2: barnabas.v1.Topic.last_growth:type_name -> barnabas.v1.PartitionGrowth
-	6,  // 3: barnabas.v1.Partition.lost_replicas:type_name -> barnabas.v1.LostReplica
-	4,  // 4: barnabas.v1.Partition.lineage:type_name -> barnabas.v1.PartitionLineage
-	5,  // 5: barnabas.v1.PartitionLineage.ancestors:type_name -> barnabas.v1.AncestorLog
-	0,  // 6: barnabas.v1.GetMetadataResponse.brokers:type_name -> barnabas.v1.Broker
-	1,  // 7: barnabas.v1.GetMetadataResponse.topics:type_name -> barnabas.v1.Topic
-	0,  // 8: barnabas.v1.WatchMetadataResponse.brokers:type_name -> barnabas.v1.Broker
-	1,  // 9: barnabas.v1.WatchMetadataResponse.topics:type_name -> barnabas.v1.Topic
-	0,  // 10: barnabas.v1.DescribeClusterResponse.brokers:type_name -> barnabas.v1.Broker
-	15, // 11: barnabas.v1.DescribeClusterResponse.controllers:type_name -> barnabas.v1.ControllerNode
-	13, // 12: barnabas.v1.DescribeClusterResponse.history:type_name -> barnabas.v1.MetadataHistory
-	14, // 13: barnabas.v1.MetadataHistory.branches:type_name -> barnabas.v1.HistoryBranch
-	7,  // 14: barnabas.v1.MetadataService.GetMetadata:input_type -> barnabas.v1.GetMetadataRequest
-	9,  // 15: barnabas.v1.MetadataService.WatchMetadata:input_type -> barnabas.v1.WatchMetadataRequest
-	11, // 16: barnabas.v1.MetadataService.DescribeCluster:input_type -> barnabas.v1.DescribeClusterRequest
-	8,  // 17: barnabas.v1.MetadataService.GetMetadata:output_type -> barnabas.v1.GetMetadataResponse
-	10, // 18: barnabas.v1.MetadataService.WatchMetadata:output_type -> barnabas.v1.WatchMetadataResponse
-	12, // 19: barnabas.v1.MetadataService.DescribeCluster:output_type -> barnabas.v1.DescribeClusterResponse
-	17, // [17:20] is the sub-list for method output_type
-	14, // [14:17] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	4,  // 0: barnabas.v1.Topic.partitions:type_name -> barnabas.v1.Partition
+	19, // 1: barnabas.v1.Topic.error:type_name -> barnabas.v1.Error
+	3,  // 2: barnabas.v1.Topic.last_growth:type_name -> barnabas.v1.PartitionGrowth
+	2,  // 3: barnabas.v1.Topic.summary:type_name -> barnabas.v1.TopicSummary
+	7,  // 4: barnabas.v1.Partition.lost_replicas:type_name -> barnabas.v1.LostReplica
+	5,  // 5: barnabas.v1.Partition.lineage:type_name -> barnabas.v1.PartitionLineage
+	6,  // 6: barnabas.v1.PartitionLineage.ancestors:type_name -> barnabas.v1.AncestorLog
+	0,  // 7: barnabas.v1.GetMetadataResponse.brokers:type_name -> barnabas.v1.Broker
+	1,  // 8: barnabas.v1.GetMetadataResponse.topics:type_name -> barnabas.v1.Topic
+	10, // 9: barnabas.v1.GetMetadataResponse.broker_shares:type_name -> barnabas.v1.BrokerShares
+	11, // 10: barnabas.v1.BrokerShares.brokers:type_name -> barnabas.v1.BrokerShare
+	0,  // 11: barnabas.v1.WatchMetadataResponse.brokers:type_name -> barnabas.v1.Broker
+	1,  // 12: barnabas.v1.WatchMetadataResponse.topics:type_name -> barnabas.v1.Topic
+	0,  // 13: barnabas.v1.DescribeClusterResponse.brokers:type_name -> barnabas.v1.Broker
+	18, // 14: barnabas.v1.DescribeClusterResponse.controllers:type_name -> barnabas.v1.ControllerNode
+	16, // 15: barnabas.v1.DescribeClusterResponse.history:type_name -> barnabas.v1.MetadataHistory
+	17, // 16: barnabas.v1.MetadataHistory.branches:type_name -> barnabas.v1.HistoryBranch
+	8,  // 17: barnabas.v1.MetadataService.GetMetadata:input_type -> barnabas.v1.GetMetadataRequest
+	12, // 18: barnabas.v1.MetadataService.WatchMetadata:input_type -> barnabas.v1.WatchMetadataRequest
+	14, // 19: barnabas.v1.MetadataService.DescribeCluster:input_type -> barnabas.v1.DescribeClusterRequest
+	9,  // 20: barnabas.v1.MetadataService.GetMetadata:output_type -> barnabas.v1.GetMetadataResponse
+	13, // 21: barnabas.v1.MetadataService.WatchMetadata:output_type -> barnabas.v1.WatchMetadataResponse
+	15, // 22: barnabas.v1.MetadataService.DescribeCluster:output_type -> barnabas.v1.DescribeClusterResponse
+	20, // [20:23] is the sub-list for method output_type
+	17, // [17:20] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_metadata_service_proto_init() }
@@ -1443,19 +1767,20 @@ func file_barnabas_v1_metadata_service_proto_init() {
 	file_barnabas_v1_error_proto_init()
 	file_barnabas_v1_metadata_service_proto_msgTypes[0].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[1].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[3].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[4].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[6].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[8].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[10].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[12].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[9].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[13].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_metadata_service_proto_rawDesc), len(file_barnabas_v1_metadata_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,6 +22,8 @@ _DESCRIBE_GROUPS = Method("GroupService/DescribeGroups", groups.DescribeGroupsRe
 _DESCRIBE_SHARE_GROUPS = Method("ShareService/DescribeShareGroups", shares.DescribeShareGroupsResponse)
 _FETCH_OFFSETS = Method("GroupService/FetchOffsets", groups.FetchOffsetsResponse)
 _LIST_OFFSETS = Method("LogService/ListOffsets", logs.ListOffsetsResponse)
+_PAGE_SIZE = 10_000
+
 GET_METADATA = Method("MetadataService/GetMetadata", metadata.GetMetadataResponse)
 
 
@@ -127,8 +129,19 @@ class Admin:
 
     def list_topics(self, *, timeout: float = 30) -> list[str]:
         """Returns the names of all topics except the internal ones."""
-        topics = self._connection.retrying("list topics", timeout, lambda: self._topics([], "list topics"))
-        return sorted(topic.name for topic in topics if not topic.internal)
+
+        def attempt() -> list[str]:
+            # A node of an earlier release returns all topics, even if it is asked to continue the list.
+            names: set[str] = set()
+            request = metadata.GetMetadataRequest(page_size=_PAGE_SIZE, summaries=True)
+            while True:
+                response = self._metadata(request, "list topics")
+                names.update(topic.name for topic in response.topics if not topic.internal)
+                if not response.next_page_token:
+                    return sorted(names)
+                request.page_token = response.next_page_token
+
+        return self._connection.retrying("list topics", timeout, attempt)
 
     def describe_topic(self, name: str, *, timeout: float = 30) -> TopicDescription:
         """Returns a topic's partitions and configuration. Raises NotFoundError."""
@@ -136,7 +149,7 @@ class Admin:
         resource = admin.ConfigResource(type=admin.CONFIG_RESOURCE_TYPE_TOPIC, name=name)
 
         def attempt() -> TopicDescription:
-            topic = self._topics([name], what)[0]
+            topic = self._metadata(metadata.GetMetadataRequest(topics=[name]), what).topics[0]
             check(topic)
             request = admin.DescribeConfigsRequest(resources=[resource])
             configs = self._connection.attempt(_DESCRIBE_CONFIGS, request, what).results[0]
@@ -164,11 +177,11 @@ class Admin:
 
         return self._connection.retrying(what, timeout, attempt, _is_missing)
 
-    def _topics(self, names: list[str], what: str) -> list[metadata.Topic]:
-        response = self._connection.attempt(GET_METADATA, metadata.GetMetadataRequest(topics=names), what)
+    def _metadata(self, request: metadata.GetMetadataRequest, what: str) -> metadata.GetMetadataResponse:
+        response = self._connection.attempt(GET_METADATA, request, what)
         if response.metadata_offset < self._metadata_offset:
             raise make_error("BROKER_NOT_AVAILABLE", "the gateway has not seen this client's last change yet", True)
-        return list(response.topics)
+        return response
 
     def _consumer_lag(self, group: groups.DescribedGroup, what: str) -> GroupLag:
         fetched = self._connection.attempt(_FETCH_OFFSETS, groups.FetchOffsetsRequest(group_id=group.group_id), what)

@@ -21,6 +21,7 @@ export * from './pending-list.js';
 export * from './purgatory.js';
 export * from './random.js';
 export * from './required-isr.js';
+export * from './topic-summaries.js';
 export * from './secret-watch.js';
 export type * from './stored-copy.js';
 export * from './strings.js';

@@ -22,6 +22,7 @@ export * from './exact-number.js';
 export * from './json-text.js';
 export * from './offset-reset.js';
 export * from './lineage.js';
+export * from './pages.js';
 export * from './restore-link-name.js';
 export * from './retained-offsets.js';
 export * from './consumer-protocol.js';

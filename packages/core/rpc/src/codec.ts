@@ -4,7 +4,7 @@
  */
 import { KEEP_TURN, messageOf, present, runSliced } from '@barnabas/common';
 import type { Steps, Timers } from '@barnabas/common';
-import { BarnabasError } from '@barnabas/protocol';
+import { BarnabasError, listTooLarge } from '@barnabas/protocol';
 import { tooLarge } from './call-errors.js';
 import { MessageWriter } from './message-writer.js';
 import { checkRequestCounts, countInSteps, needsScan } from './request-counts.js';
@@ -78,8 +78,8 @@ function* encodeInSteps<T>(
     bytes += piece.length;
     if (bytes <= maxBytes) pieces.push(piece);
   }
-  if (bytes > maxBytes) throw tooLarge(bytes, maxBytes);
-  return Buffer.concat(pieces);
+  if (bytes <= maxBytes) return Buffer.concat(pieces);
+  throw 'nextPageToken' in (message as object) ? listTooLarge(maxBytes) : tooLarge(bytes, maxBytes);
 }
 
 /** Undefined while it is in use. */

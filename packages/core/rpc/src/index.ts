@@ -29,6 +29,7 @@ export { isSingleValuedHeader } from './grpc/raw-calls.js';
 export { serve } from './grpc/server.js';
 export type { ServeOptions, ServerTls } from './grpc/server.js';
 export { HealthDefinition } from './health.js';
+export { MAX_MESSAGE_BYTES } from './limits.js';
 export type { ClientLimits, CountedConnection, ConnectionAge, Limits, ServerLimits } from './limits.js';
 export { estimateBytes } from './local/delivery-queue.js';
 export { LocalNetwork } from './local/local-network.js';

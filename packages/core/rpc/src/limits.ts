@@ -94,8 +94,11 @@ export interface ClientLimits extends Limits {
   readonly hedgingDelayMs?: number;
 }
 
+/** The default size limit of a message, which all nodes use. */
+export const MAX_MESSAGE_BYTES = 16 * MiB;
+
 const CALL_DEFAULTS: Limits = {
-  maxMessageBytes: 16 * MiB,
+  maxMessageBytes: MAX_MESSAGE_BYTES,
   writeHighWaterBytes: 1 * MiB,
   maxBufferedBytes: 64 * MiB,
 };

@@ -55,8 +55,16 @@ export async function topicsPage(_, { me, signal }) {
     ['Health', topicHealth, undefined, ({ offline, underReplicated }) => offline * 1e6 + underReplicated],
     ['', (topic) => may(topic, 'read') && link('Messages', 'messages', topic.name), 'wide'],
   ];
+  const requested = new Set();
+  const countOnce = (wanted) => {
+    const unknown = wanted.filter((topic) => !topic.internal && topic.records === undefined && !requested.has(topic));
+    const counted = unknown.slice(0, MAX_COUNTED);
+    for (const topic of counted) requested.add(topic);
+    void countRecords(counted, cells, signal).catch(() => {});
+  };
   const show = (found) => {
     const displayed = found.filter((item) => internal.checked || !item.internal);
+    if (displayed.length <= COUNT_BATCH_SIZE) countOnce(displayed);
     const empty = topics.some((topic) => !topic.internal) ? 'No topic matches the filter.' : 'There are no topics yet.';
     return element(
       'div',
@@ -65,7 +73,7 @@ export async function topicsPage(_, { me, signal }) {
       table(columns, displayed, empty),
     );
   };
-  void countRecords(topics, cells, signal).catch(() => {});
+  countOnce(topics);
   return [
     heading('Topics', { actions: [may(me, 'create-topic') && button('Create topic', createTopic, 'main')] }),
     filtered(topics, ({ name }) => name, show, element('label', { class: 'check' }, internal, 'Show internal topics')),
@@ -73,8 +81,7 @@ export async function topicsPage(_, { me, signal }) {
 }
 
 /** Brokers report a topic's record count only if they have opened its logs since they started. */
-async function countRecords(topics, cells, signal) {
-  const unknown = topics.filter(({ internal, records }) => !internal && records === undefined).slice(0, MAX_COUNTED);
+async function countRecords(unknown, cells, signal) {
   for (let index = 0; index < unknown.length; index += COUNT_BATCH_SIZE) {
     const batch = unknown.slice(index, index + COUNT_BATCH_SIZE);
     const recordCounts = await fetchJson(

@@ -68,3 +68,7 @@ export { preventExpiry, watchStateTopics } from './admin/state-topics.js';
 export type { StateTopic } from './admin/state-topics.js';
 export { isProducerReplaced } from './transactions/transactions.js';
 export { internalLoop } from './loops/loop-body.js';
+export { withoutSupportTopics } from './admin/component-topics.js';
+export { listUnwritablePartitions } from './admin/offline-partitions.js';
+export { describeExistingTopics, listTopicSummaries, summarizeTopics } from './admin/topic-summaries.js';
+export type { TopicSummary } from './admin/topic-summaries.js';

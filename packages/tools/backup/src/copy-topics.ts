@@ -1,6 +1,6 @@
 /** Copies the records and settings of topics, up to the end offsets that they had when the copy began. */
 import type { Admin, BarnabasClient, TopicDescription } from '@barnabas/client';
-import { resolveLineage } from '@barnabas/client/internals';
+import { listTopicSummaries, resolveLineage } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
 import type { BackupContext } from './backup-context.js';
 import { segmentName } from './backup-directory.js';
@@ -49,7 +49,7 @@ async function unlessDeleted<T>(admin: Admin, topic: TopicDescription, work: Pro
   try {
     return await work;
   } catch (error) {
-    const current = await admin.listTopics().catch(() => [topic]);
+    const current = await listTopicSummaries(admin).catch(() => [topic]);
     if (current.some(({ topicId }) => topicId === topic.topicId)) throw error;
     return undefined;
   }

@@ -6,6 +6,7 @@
  *   BAK4  a generation continues the cluster, metadata history and logs of the one before it, unless --adopt is given
  */
 import type { BarnabasClient, ClusterDescription } from '@barnabas/client';
+import { listTopicSummaries } from '@barnabas/client/internals';
 import { sleep } from '@barnabas/common';
 import { compareHistories } from '@barnabas/metadata';
 import { isRestoreLink } from '@barnabas/protocol';
@@ -164,7 +165,7 @@ const LAG_WAITS_MS = [200, 1_000, 2_000];
 async function differenceFrom(generation: Generation, client: BarnabasClient): Promise<string | undefined> {
   const admin = client.admin();
   for (let attempt = 0; ; attempt++) {
-    const topicIds = (await admin.listTopics()).map(({ topicId }) => topicId);
+    const topicIds = (await listTopicSummaries(admin)).map(({ topicId }) => topicId);
     const difference = differenceBetween(generation, await admin.describeCluster(), new Set(topicIds));
     const waitMs = LAG_WAITS_MS[attempt];
     if (difference !== OLDER_METADATA || waitMs === undefined) return difference;

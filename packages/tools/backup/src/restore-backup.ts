@@ -3,6 +3,7 @@
  * and promotes the mirrors. Every step can be repeated, and none changes a topic that is already promoted.
  */
 import type { Admin, BarnabasClient } from '@barnabas/client';
+import { listTopicSummaries } from '@barnabas/client/internals';
 import { BarnabasError } from '@barnabas/protocol';
 import { count } from '@barnabas/common/quantities';
 import { CliError } from '@barnabas/common/exit';
@@ -23,7 +24,7 @@ export async function restoreBackup(
   selection: RestoreSelection,
   serve: (plan: RestorePlan) => Promise<RecordSource>,
 ): Promise<Generation> {
-  const existing = (await client.admin().listTopics()).map(({ name }) => name);
+  const existing = (await listTopicSummaries(client.admin())).map(({ name }) => name);
   const plan = planRestore(catalog, selection, existing, await client.admin().describeMirrors());
   const source = await serve(plan);
   await carryOut(context, client, plan, source).finally(() => source.close());
@@ -154,7 +155,7 @@ async function reportReplication(
     );
   }
   const factors = new Map(
-    (await admin.listTopics()).map(({ name, partitions }) => [name, partitions[0]?.replicas.length]),
+    (await listTopicSummaries(admin)).map(({ name, replicationFactor }) => [name, replicationFactor]),
   );
   for (const { target, replicationFactor = 0 } of topics) {
     const actual = factors.get(target) ?? replicationFactor;

@@ -39,8 +39,8 @@ async function agesAfter(...refreshes: readonly Offsets[]): Promise<(number | un
     },
     clusterId: async () => 'west',
     mirrors: async () => ({ topics: [] }),
+    topics: async () => [{ name: 'orders', topicId: 'theirs', partitionCount: 1 }],
     admin: {
-      listTopics: async () => [{ name: 'orders', topicId: 'theirs', partitions: [{}] }],
       listGroups: async () => [{ groupId: 'billing' }],
       listGroupOffsets: async () => [{ ...PLACE, topicId: 'theirs', offset: offsets.committed, metadata: '' }],
       listOffsets: async () => [{ ...PLACE, offset: offsets.sourceEnd }],

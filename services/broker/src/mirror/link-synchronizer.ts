@@ -8,7 +8,8 @@
  */
 import { InvariantError } from '@barnabas/common';
 import type { Clock, Logger, ServerTimers, Timer } from '@barnabas/common';
-import type { Admin, DescribedConfig, MirrorTopicDescription, TopicDescription } from '@barnabas/client';
+import type { Admin, DescribedConfig, MirrorTopicDescription } from '@barnabas/client';
+import type { TopicSummary } from '@barnabas/client/internals';
 import { isMirror } from '@barnabas/metadata';
 import type { MetadataImage, TopicConfig, TopicImage } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
@@ -118,7 +119,7 @@ export class LinkSynchronizer {
       throw new BarnabasError('INVALID_REQUEST', 'The link points to this cluster itself');
     const startedAt = clock.monotonic();
     const isIncluded = await this.#filters.get(config.topics, config['topics.exclude']);
-    const [topics, mirrors] = await Promise.all([source.admin.listTopics(), source.mirrors()]);
+    const [topics, mirrors] = await Promise.all([source.topics(), source.mirrors()]);
     const selectedTopics = topics.filter(({ name }) => isIncluded(name));
     const remote = new Map(mirrors.topics.map((topic) => [topic.topicId, topic]));
     // A failure in one step, such as a missing permission, does not block the others.
@@ -138,10 +139,10 @@ export class LinkSynchronizer {
     return this.#attempt(problems, async () => void problems.push(...(await this.#truncated.rewind(this.#mirrors()))));
   }
 
-  async #syncGroups(topics: readonly TopicDescription[], startedAt: number, problems: string[]): Promise<void> {
+  async #syncGroups(topics: readonly TopicSummary[], startedAt: number, problems: string[]): Promise<void> {
     const { config, admin } = this.source;
     const before = problems.length;
-    const counts = new Map(topics.map(({ topicId, partitions }) => [topicId, partitions.length]));
+    const counts = new Map(topics.map(({ topicId, partitionCount }) => [topicId, partitionCount]));
     const covered = this.#mirrors().filter(
       ({ mirror, partitions }) =>
         mirror?.topicId !== '' && partitions.length >= (counts.get(mirror?.topicId ?? '') ?? 0),
@@ -191,7 +192,7 @@ export class LinkSynchronizer {
   }
 
   /** Pairs source topics with the current mirrors. A topic may have been promoted while the source was queried. */
-  #pairs(topics: readonly TopicDescription[]): readonly MirroredTopic[] {
+  #pairs(topics: readonly TopicSummary[]): readonly (MirroredTopic & { readonly source: TopicSummary })[] {
     const byId = new Map(topics.map((topic) => [topic.topicId, topic]));
     return this.#mirrors().flatMap((mirror) => {
       const source = byId.get(mirror.mirror?.topicId ?? '');
@@ -204,7 +205,7 @@ export class LinkSynchronizer {
     return [...this.#parts.image().topics.values()].filter((topic) => isMirror(topic) && topic.mirror?.link === link);
   }
 
-  #recordDeleted(topics: readonly TopicDescription[], problems: string[]): void {
+  #recordDeleted(topics: readonly TopicSummary[], problems: string[]): void {
     const ids = new Set(topics.map(({ topicId }) => topicId));
     for (const { name, mirror } of this.#mirrors()) {
       if (mirror === undefined || mirror.topicId === '' || ids.has(mirror.topicId)) continue;
@@ -216,7 +217,7 @@ export class LinkSynchronizer {
 
   /** Kafka Connect's records have another format. A topic that is rejected is then reported as a conflict. */
   async #adoptConnectTopics(
-    wanted: readonly TopicDescription[],
+    wanted: readonly TopicSummary[],
     remote: ReadonlyMap<string, MirrorTopicDescription>,
   ): Promise<void> {
     const { link, config, admin: source } = this.source;
@@ -229,14 +230,14 @@ export class LinkSynchronizer {
   }
 
   async #createMissing(
-    wanted: readonly TopicDescription[],
+    wanted: readonly TopicSummary[],
     source: ReadonlyMap<string, MirrorTopicDescription>,
     problems: string[],
   ): Promise<void> {
     const { link, config } = this.source;
     const image = this.#parts.image();
     const topics: v1.NewTopic[] = [];
-    for (const { name, topicId, partitions, lastGrowth: sourceGrowth } of wanted) {
+    for (const { name, topicId, partitionCount, lastGrowth: sourceGrowth } of wanted) {
       const localName = `${config['topic.prefix']}${name}`;
       const clusters = [...pathOf(source.get(topicId)), this.source.knownClusterId];
       // The topic's records originate in this cluster, so mirroring it would create a cycle.
@@ -249,7 +250,7 @@ export class LinkSynchronizer {
       const mirror = { link, topic: name, topicId, clusters };
       topics.push({
         name: localName,
-        partitions: partitions.length,
+        partitions: partitionCount,
         assignments: [],
         configs: {},
         mirror,
@@ -295,17 +296,17 @@ export class LinkSynchronizer {
     return topics.filter((_, index) => results[index]?.error !== undefined);
   }
 
-  async #addPartitions(found: readonly TopicDescription[], problems: string[]): Promise<void> {
+  async #addPartitions(found: readonly TopicSummary[], problems: string[]): Promise<void> {
     const pairs = this.#pairs(found);
     for (const { source, mirror } of pairs) {
-      if (mirror.partitions.length <= source.partitions.length) continue;
+      if (mirror.partitions.length <= source.partitionCount) continue;
       problems.push(
-        `Mirror ${mirror.name} has ${mirror.partitions.length} partitions, but its source has only ${source.partitions.length}. The others stay empty, and keys map to other partitions after a promotion. Add the partitions in the source cluster.`,
+        `Mirror ${mirror.name} has ${mirror.partitions.length} partitions, but its source has only ${source.partitionCount}. The others stay empty, and keys map to other partitions after a promotion. Add the partitions in the source cluster.`,
       );
     }
     const topics = pairs
-      .filter(({ source, mirror }) => source.partitions.length > mirror.partitions.length)
-      .map(({ source, mirror }) => ({ name: mirror.name, totalCount: source.partitions.length, assignments: [] }));
+      .filter(({ source, mirror }) => source.partitionCount > mirror.partitions.length)
+      .map(({ source, mirror }) => ({ name: mirror.name, totalCount: source.partitionCount, assignments: [] }));
     if (topics.length === 0) return;
     const { results } = await this.#parts.controller.createPartitions({ topics, validateOnly: false, timeoutMs: 0 });
     recordProblem(results, problems);
@@ -341,7 +342,7 @@ export class LinkSynchronizer {
     }
   }
 
-  async #syncSettings(topics: readonly TopicDescription[], problems: string[]): Promise<void> {
+  async #syncSettings(topics: readonly TopicSummary[], problems: string[]): Promise<void> {
     const settings = await this.#describeSettings(
       this.#pairs(topics).map(({ source }) => source.name),
       problems,
@@ -373,7 +374,7 @@ export class LinkSynchronizer {
     return resources.filter((_, index) => results[index]?.error !== undefined);
   }
 
-  async #syncAcls(topics: readonly TopicDescription[]): Promise<void> {
+  async #syncAcls(topics: readonly TopicSummary[]): Promise<void> {
     const { rules } = await this.source.router.callAnyNode((channel, options) =>
       channel.client(v1.AuthorizationServiceDefinition).describeAcls({}, options),
     );

@@ -128,7 +128,7 @@ export class Mirrors {
 
   /** Rejects if the source cluster does not respond. */
   async sourceHas(link: string, topic: string): Promise<boolean> {
-    return ((await this.#source(link)?.admin.listTopics()) ?? []).some(({ name }) => name === topic);
+    return ((await this.#source(link)?.topics()) ?? []).some(({ name }) => name === topic);
   }
 
   /** Whether the source topic of a mirror partition that this broker leads has been deleted or recreated. */

@@ -4,8 +4,9 @@
  * source, the client goes through in-process adapter services that are supplied to the broker (`OpenKafkaLink`).
  */
 import { BarnabasClient } from '@barnabas/client';
-import { FetchSession } from '@barnabas/client/internals';
-import type { MirrorsDescription, TopicDescription, Admin } from '@barnabas/client';
+import { FetchSession, listTopicSummaries } from '@barnabas/client/internals';
+import type { TopicSummary } from '@barnabas/client/internals';
+import type { MirrorsDescription, Admin } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { messageOf } from '@barnabas/common';
 import type { Timers } from '@barnabas/common';
@@ -22,7 +23,7 @@ export type LinkConfig = ReturnType<typeof mirrorConfig.parse>;
 
 /** A source topic and its local mirror. */
 export interface MirroredTopic {
-  readonly source: TopicDescription;
+  readonly source: Pick<TopicSummary, 'name' | 'topicId' | 'lastGrowth'>;
   readonly mirror: TopicImage;
 }
 
@@ -132,6 +133,11 @@ export class SourceCluster {
   async clusterId(): Promise<string> {
     if (this.#clusterId === '') this.#clusterId = (await this.admin.describeCluster()).clusterId;
     return this.#clusterId;
+  }
+
+  /** The source's topics, without the internal ones. */
+  topics(): Promise<readonly TopicSummary[]> {
+    return listTopicSummaries(this.admin);
   }
 
   /** Describes the source cluster's own mirrors. A release without mirroring support has none. */

@@ -15,7 +15,20 @@ import { mapPaced } from '@barnabas/common/system';
 import { GroupCalls } from '@barnabas/client/internals';
 import type { ClusterRouter, GroupCallOptions, WholeGroupClient } from '@barnabas/client/internals';
 import { timeToTry } from '@barnabas/api/log';
-import { BarnabasError, errorFromProto, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  errorFromProto,
+  errorToProto,
+  groupPageSize,
+  MAX_PAGE_SIZE,
+  mergePages,
+  pageSizeOf,
+  pageSizePerNode,
+  takePage,
+  toBarnabasError,
+  v1,
+} from '@barnabas/protocol';
+import type { AuthorizedList } from '@barnabas/protocol';
 import { forwardWrite, peerHost } from '@barnabas/rpc';
 import type { CallContext, CallOptions, Handlers } from '@barnabas/rpc';
 
@@ -193,19 +206,45 @@ async function deleteGroups(
   return { results };
 }
 
-/** Two brokers may list the same group while its coordinator moves. The later response wins. */
+/** Brokers may return groups that the caller cannot see, so their pages and tokens are not passed on as they are. */
 async function listGroups(
+  router: ClusterRouter,
+  request: AuthorizedList<v1.ListGroupsRequest>,
+  context: Context,
+): Promise<v1.ListGroupsResponse> {
+  const pageSize = pageSizeOf(request) === Infinity ? undefined : MAX_PAGE_SIZE;
+  const errors: v1.Error[] = [];
+  let { pageToken } = request;
+  for (;;) {
+    const merged = await listOnBrokers(router, { states: request.states, pageSize, pageToken }, context);
+    errors.push(...merged.errors);
+    pageToken = merged.nextPageToken;
+    const visible = merged.groups.filter(({ groupId }) => request.isVisible?.(groupId) ?? true);
+    if (visible.length === 0 && pageToken !== undefined) continue;
+    const { items, nextPageToken } = takePage(visible, request, ({ groupId }) => groupId, groupPageSize);
+    const continues = (nextPageToken ?? pageToken) !== undefined;
+    return { groups: items, errors, nextPageToken: continues ? items.at(-1)?.groupId : undefined };
+  }
+}
+
+/** Two brokers may list the same group while its coordinator moves. The later response wins. */
+async function listOnBrokers(
   router: ClusterRouter,
   request: v1.ListGroupsRequest,
   context: Context,
 ): Promise<v1.ListGroupsResponse> {
   const timeoutMs = timeToTry(context);
   const brokers = [...router.view.brokers.values()].filter(({ fenced }) => !fenced);
+  const share = {
+    states: request.states,
+    pageToken: request.pageToken,
+    pageSize: pageSizePerNode(request, brokers.length),
+  };
   const responses = await Promise.all(
     brokers.map(async ({ id, address }): Promise<v1.ListGroupsResponse> => {
       try {
         const client = router.channel(address).client(v1.GroupServiceDefinition);
-        return await client.listGroups(request, { timeoutMs, signal: context.signal, onBehalfOf: context.caller });
+        return await client.listGroups(share, { timeoutMs, signal: context.signal, onBehalfOf: context.caller });
       } catch (thrown) {
         const error = toBarnabasError(thrown);
         // Every broker would reject an invalid request, so fail the whole call.
@@ -214,9 +253,11 @@ async function listGroups(
       }
     }),
   );
-  const groups = new Map(responses.flatMap((response) => response.groups).map((group) => [group.groupId, group]));
+  const pages = responses.map(({ groups, nextPageToken }) => ({ items: groups, nextPageToken }));
+  const { items, nextPageToken } = mergePages(pages, request, ({ groupId }) => groupId, groupPageSize);
   return {
-    groups: [...groups.values()].sort((one, other) => (one.groupId < other.groupId ? -1 : 1)),
+    groups: items,
+    nextPageToken,
     errors: responses.flatMap(({ errors }) => errors.filter(isReportable)),
   };
 }

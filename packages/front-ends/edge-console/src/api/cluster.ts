@@ -1,8 +1,8 @@
 /** Console API for the cluster, its brokers and controllers, and its links to other clusters. */
-import type { Admin, NodeScrub, TopicDescription } from '@barnabas/client';
-import { checkTokenAudience, clusterFacts, diagnose, healthStatusOf } from '@barnabas/client/health';
+import type { Admin, NodeScrub, OfflinePartition } from '@barnabas/client';
+import { checkTokenAudience, diagnose, healthStatusOf, summaryFacts } from '@barnabas/client/health';
 import { supportTopicsAmong } from '@barnabas/client/internals';
-import { isUnderReplicated } from '@barnabas/common';
+import type { TopicSummary } from '@barnabas/client/internals';
 import { CLUSTER_NAME } from '@barnabas/protocol';
 import { z } from 'zod';
 import type { CallerView } from '../gateway-access.js';
@@ -64,42 +64,33 @@ async function overview(admin: Admin) {
     part(admin.describeQuorum()),
     part(admin.describeHealing()),
     part(admin.describeNodes()),
-    clusterFacts(admin),
+    summaryFacts(admin),
   ]);
-  const { topics, offline = [] } = facts;
+  const { summaries: topics, shares, offline = [] } = facts;
   // The banner explains a missing permission, which is normal for a console user.
   const findings = diagnose(facts).filter(({ check }) => check !== 'unauthorized');
-  const partitions = topics.flatMap((topic) => topic.partitions);
   const support = await supportTopicsAmong(
     admin,
     topics.map(({ name }) => name),
   );
   const userTopics = topics.filter(({ name, internal }) => !internal && !support.has(name));
-  const brokers = new Map(cluster.brokers.map(({ id }) => [id, { leads: 0, replicas: 0, outOfSync: 0 }]));
-  for (const { leader, replicas, isr } of partitions) {
-    const leading = brokers.get(leader);
-    if (leading !== undefined) leading.leads += 1;
-    for (const replica of replicas) {
-      const counted = brokers.get(replica);
-      if (counted === undefined) continue;
-      counted.replicas += 1;
-      if (!isr.includes(replica)) counted.outOfSync += 1;
-    }
-  }
   return {
     clusterId: cluster.clusterId,
     controllerId: cluster.controllerId,
-    brokers: cluster.brokers.map((broker) => ({ ...broker, ...brokers.get(broker.id) })),
+    brokers: cluster.brokers.map((broker) => {
+      const { leaders: leads = 0, replicas = 0, outOfSync = 0 } = shares.get(broker.id) ?? {};
+      return { ...broker, leads, replicas, outOfSync };
+    }),
     controllers: cluster.controllers,
     quorum,
     healing,
     nodes,
     copies: copiesOf(facts.scrubs),
     topics: userTopics.length,
-    partitions: partitions.length,
-    ownPartitions: userTopics.reduce((sum, item) => sum + item.partitions.length, 0),
-    notPreferred: partitions.filter(({ leader, replicas }) => leader >= 0 && leader !== replicas[0]).length,
-    ...health(topics, new Set(offline.map(({ topic, partition }) => nameOf(topic, partition)))),
+    partitions: topics.reduce((sum, item) => sum + item.partitionCount, 0),
+    ownPartitions: userTopics.reduce((sum, item) => sum + item.partitionCount, 0),
+    notPreferred: topics.reduce((sum, item) => sum + item.notPreferredCount, 0),
+    ...health(topics, numbersByTopic(offline)),
     verdict: healthStatusOf(findings),
     findings: findings.map(({ check, text, advice }) => ({ check, text, advice })),
   };
@@ -114,19 +105,23 @@ export function copiesOf(scrubs: readonly NodeScrub[] = []) {
   );
 }
 
-/** Counts the problems by kind. */
-export function health(topics: readonly TopicDescription[], offline: ReadonlySet<string>) {
+/** Counts the problems by kind. `unwritable` has the partitions that reject writes, by topic. */
+export function health(topics: readonly TopicSummary[], unwritable: ReadonlyMap<string, ReadonlySet<number>>) {
   const counts = { offline: 0, underReplicated: 0 };
-  for (const { name, partitions } of topics) {
-    for (const { partition, leader, ...lists } of partitions) {
-      if (leader < 0 || offline.has(nameOf(name, partition))) counts.offline += 1;
-      else if (isUnderReplicated(lists)) counts.underReplicated += 1;
-    }
+  for (const { name, leaderless, underReplicated } of topics) {
+    const numbers = unwritable.get(name) ?? new Set<number>();
+    counts.offline += numbers.size + leaderless.filter((number) => !numbers.has(number)).length;
+    counts.underReplicated += underReplicated.filter((number) => !numbers.has(number)).length;
   }
   return counts;
 }
 
-const nameOf = (topic: string, partition: number): string => `${topic}-${partition}`;
+export function numbersByTopic(partitions: readonly OfflinePartition[]): ReadonlyMap<string, ReadonlySet<number>> {
+  const numbers = new Map<string, Set<number>>();
+  for (const { topic, partition } of partitions)
+    numbers.set(topic, (numbers.get(topic) ?? new Set<number>()).add(partition));
+  return numbers;
+}
 
 async function mirrors(admin: Admin) {
   const { links, topics } = await admin.describeMirrors();

@@ -1,6 +1,7 @@
 /** Console API for consumer groups: lag, offset resets, and the groups that are streams applications. */
 import { paceVerdict, explainLag } from '@barnabas/client';
 import type { Admin, OffsetSpec } from '@barnabas/client';
+import { listTopicSummaries } from '@barnabas/client/internals';
 import { TIME_FORMS, parseMoment } from '@barnabas/common/text';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { z } from 'zod';
@@ -209,7 +210,7 @@ const QUERY_ADDRESS = /@([^@\s/]+:\d{1,5})$/;
  * any other group.
  */
 async function applications(admin: Admin) {
-  const [groups, topics] = await Promise.all([admin.listGroups(), admin.listTopics()]);
+  const [groups, topics] = await Promise.all([admin.listGroups(), listTopicSummaries(admin)]);
   const ids = new Set(groups.map((group) => group.groupId));
   const internal = new Map<string, string[]>();
   for (const { name } of topics) {

@@ -1,8 +1,14 @@
 /** Console API for topics: shows partition health, configuration and groups, and creates, alters and deletes topics. */
 import { listEachOffset, offlineReason } from '@barnabas/client';
-import type { Admin, BarnabasClient, PartitionReplicas, TopicDescription } from '@barnabas/client';
-import { countRecordsFrom, supportTopicsAmong } from '@barnabas/client/internals';
-import { v1 } from '@barnabas/protocol';
+import type { Admin, BarnabasClient, PartitionReplicas } from '@barnabas/client';
+import {
+  countRecordsFrom,
+  listTopicSummaries,
+  listUnwritablePartitions,
+  supportTopicsAmong,
+} from '@barnabas/client/internals';
+import type { TopicSummary } from '@barnabas/client/internals';
+import { MAX_PAGE_SIZE, v1 } from '@barnabas/protocol';
 import { isUnderReplicated } from '@barnabas/common';
 import { z } from 'zod';
 import type { CallerView } from '../gateway-access.js';
@@ -11,7 +17,7 @@ import { change, part } from '../pages.js';
 import type { Change, Page } from '../pages.js';
 import { forbiddenInTopicList, forbiddenOnTopic } from '../permissions.js';
 import { topicRates, trafficRates } from './activity.js';
-import { health } from './cluster.js';
+import { health, numbersByTopic } from './cluster.js';
 import { configChange, configsOf, typedConfigValues } from './configs.js';
 import { mapConcurrently } from './map-concurrently.js';
 
@@ -87,14 +93,18 @@ export const changes: Readonly<Record<string, Change>> = {
 };
 
 const MAX_COUNTED = 20;
+/** The topic list asks leaders about this many partitions. The page requests the sizes of further topics as needed. */
+const MAX_MEASURED_PARTITIONS = MAX_PAGE_SIZE;
 const HISTORY_MS = 6 * 3_600_000;
 
 async function topics(view: CallerView) {
   const admin = view.client.admin();
   const now = view.client.router.environment.clock.now();
-  const [all, replicas, rates] = await Promise.all([
-    admin.listTopics({ internal: true }),
-    part(admin.describeReplicas()),
+  const all = await listTopicSummaries(admin, { internal: true });
+  const measured = firstTopics(all, MAX_MEASURED_PARTITIONS).map((item) => ({ topic: item.name }));
+  const [replicas, unwritable, rates] = await Promise.all([
+    part(measured.length === 0 ? Promise.resolve([]) : admin.describeReplicas({ topics: measured })),
+    part(listUnwritablePartitions(admin, {}, MAX_PAGE_SIZE)),
     part(topicRates(view, now)),
   ]);
   const cache = new Map<string, PartitionReplicas[]>();
@@ -108,12 +118,11 @@ async function topics(view: CallerView) {
     all.map((item) => item.name),
   );
   const recordsOf = await recordCounts(admin, 'value' in replicas ? replicas.value : []);
+  const offline = numbersByTopic('value' in unwritable ? unwritable.value : []);
   return all.map((item) => {
     const states = cache.get(item.name) ?? [];
-    const isOffline = (state: PartitionReplicas) => offlineReason(state) !== undefined;
-    const offline = new Set(states.filter(isOffline).map(({ partition: at }) => `${item.name}-${at}`));
     const pace = 'value' in rates ? (rates.value.get(item.name) ?? { records: 0, bytes: 0 }) : undefined;
-    const sizes = states.length === item.partitions.length ? sizesOf(states, recordsOf) : {};
+    const sizes = states.length === item.partitionCount ? sizesOf(states, recordsOf) : {};
     return {
       ...summary(item, offline),
       internal: item.internal || support.has(item.name),
@@ -121,6 +130,16 @@ async function topics(view: CallerView) {
       pace,
       forbidden: forbiddenInTopicList(view, item.name),
     };
+  });
+}
+
+/** The first topics that together have at most this many partitions. */
+function firstTopics(all: readonly TopicSummary[], maxPartitions: number): readonly TopicSummary[] {
+  let remaining = maxPartitions;
+  return all.filter(({ partitionCount }) => {
+    if (partitionCount > remaining) return false;
+    remaining -= partitionCount;
+    return true;
   });
 }
 
@@ -158,13 +177,13 @@ async function topicTraffic(view: CallerView, name: string, now: number) {
   return trafficRates(await historyOf(view, query), name, now);
 }
 
-function summary(described: TopicDescription, offline: ReadonlySet<string>) {
-  const { name: topicName, internal, partitions } = described;
+function summary(described: TopicSummary, offline: ReturnType<typeof numbersByTopic>) {
+  const { name: topicName, internal, partitionCount, replicationFactor } = described;
   return {
     name: topicName,
     internal,
-    partitions: partitions.length,
-    replicas: partitions[0]?.replicas.length ?? 0,
+    partitions: partitionCount,
+    replicas: replicationFactor,
     ...health([described], offline),
   };
 }

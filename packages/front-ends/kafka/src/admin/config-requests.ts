@@ -9,6 +9,8 @@ import { codeAndMessageOf, errorFields, errorResult } from '../requests/request-
 import type { AdminPorts, RequestHandler } from '../requests/request-handler.js';
 import type { KEYS } from '../schema/gen/table.js';
 import { alterShareSettings, isShareKey, shareSettingsOf } from './share-configs.js';
+import { topicHeaders } from './topic-pages.js';
+import { allGroups } from './group-administration.js';
 
 const { ConfigResourceType, ConfigSource, AlterConfigOpType } = v1;
 
@@ -148,16 +150,13 @@ export const listConfigResources: RequestHandler<typeof KEYS.listConfigResources
   const types = requested.length === 0 ? [...TYPES.keys()] : requested.filter((type) => TYPES.has(type));
   const named = async (type: number): Promise<readonly string[]> => {
     switch (TYPES.get(type)) {
-      case ConfigResourceType.TOPIC: {
-        const request = v1.GetMetadataRequest.create({});
-        const { topics } = await channel.client(v1.MetadataServiceDefinition).getMetadata(request);
-        return topics.map(({ name }) => name);
-      }
+      case ConfigResourceType.TOPIC:
+        return (await topicHeaders(channel)).map(({ name }) => name);
       case ConfigResourceType.BROKER:
         return cluster.nodes.map(({ id }) => String(id));
       case ConfigResourceType.GROUP: {
         const [consumers, shares] = await Promise.all([
-          channel.client(v1.GroupServiceDefinition).listGroups({ states: [] }),
+          allGroups(channel),
           channel.client(v1.ShareServiceDefinition).listShareGroups({}),
         ]);
         return [...new Set([...consumers.groups, ...shares.groups].map(({ groupId }) => groupId))];

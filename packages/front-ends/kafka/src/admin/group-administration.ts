@@ -2,7 +2,15 @@
  * Kafka's admin requests to list, describe and delete groups. Groups with server-side assignment have the type
  * `Consumer`, as in Kafka's newer group protocol. Clients that do not support that protocol see them as classic groups.
  */
-import { CONSUMER_OFFSETS_TOPIC, KafkaWriter, v1, writeAssignment, writeSubscription } from '@barnabas/protocol';
+import {
+  CONSUMER_OFFSETS_TOPIC,
+  KafkaWriter,
+  readAllPages,
+  v1,
+  writeAssignment,
+  writeSubscription,
+} from '@barnabas/protocol';
+import type { PageRequest } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { authorizedGroupOperations } from '../requests/authorized-operations.js';
 import {
@@ -42,10 +50,10 @@ const FIRST_VERSION_WITH_TYPES = 5;
 
 /** Clients query every broker and merge the responses, so only its coordinator lists a group. */
 export const listGroups: RequestHandler<typeof KEYS.listGroups> = async ({ channel, version, cluster }, request) => {
-  const response = await channel
-    .client(v1.GroupServiceDefinition)
-    .listGroups({ states: [] })
-    .catch((error: unknown) => ({ groups: [], errors: [codeAndMessageOf(error)] }));
+  const response = await allGroups(channel).catch((error: unknown) => ({
+    groups: [],
+    errors: [codeAndMessageOf(error)],
+  }));
   const listed = response.groups.map(({ groupId, protocolType, state, notReady }) => {
     const newer = protocolType === '' ? CONSUMER : protocolType === STREAMS_PROTOCOL_TYPE ? STREAMS : undefined;
     const groupType = version >= FIRST_VERSION_WITH_TYPES ? (newer ?? CLASSIC) : CLASSIC;
@@ -223,3 +231,14 @@ export const deleteOffsets: RequestHandler<typeof KEYS.offsetDelete> = async ({ 
     })),
   };
 };
+
+/** The groups of all pages, with the errors of all pages. */
+export async function allGroups(channel: AdminPorts['channel']): Promise<v1.ListGroupsResponse> {
+  const errors: v1.Error[] = [];
+  const fetchPage = async (page: PageRequest) => {
+    const response = await channel.client(v1.GroupServiceDefinition).listGroups({ states: [], ...page });
+    errors.push(...response.errors);
+    return { items: response.groups, nextPageToken: response.nextPageToken };
+  };
+  return { groups: await readAllPages(fetchPage, ({ groupId }) => groupId), errors };
+}

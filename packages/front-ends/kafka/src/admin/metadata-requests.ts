@@ -1,4 +1,5 @@
 /** Metadata and FindCoordinator: topics with their leaders, and the coordinators of groups and transactions. */
+import { ConcurrencyLimit } from '@barnabas/common';
 import { mapPaced } from '@barnabas/common/system';
 import { BarnabasError, CONSUMER_OFFSETS_TOPIC, errorFromProto, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import {
@@ -11,6 +12,7 @@ import type { AdminPorts, RequestHandler } from '../requests/request-handler.js'
 import type { KEYS } from '../schema/gen/table.js';
 import type { Requests } from '../schema/gen/types.js';
 import type { KafkaNode, ClusterView } from '../cluster/cluster-view.js';
+import { pagesOfAllTopics, pagesOfNamedTopics, topicHeaders } from './topic-pages.js';
 
 const { ErrorCode } = v1;
 /** Metadata: before this version, an empty topic list means all topics. */
@@ -21,7 +23,7 @@ const FIRST_VERSION_WITH_TOPIC_IDS = 12;
 const UNKNOWN_EPOCH = -1;
 
 export const metadata: RequestHandler<typeof KEYS.metadata> = async (ports, request) => {
-  const { channel, version, cluster } = ports;
+  const { version, cluster } = ports;
   const topics = version < FIRST_VERSION_WITH_NULL_TOPICS && request.topics?.length === 0 ? null : request.topics;
   if (
     version < FIRST_VERSION_WITH_TOPIC_IDS &&
@@ -29,24 +31,14 @@ export const metadata: RequestHandler<typeof KEYS.metadata> = async (ports, requ
   ) {
     return errorResponse(ErrorCode.INVALID_REQUEST, cluster, topics);
   }
-  const response = await fetchTopicMetadata(channel, topics, request.allowAutoTopicCreation).catch((error: unknown) => {
+  const describe = () => describeTopics(ports, request, topics);
+  const isLarge = topics === null && cluster.metadata.entries() > LARGE_CLUSTER_ENTRIES;
+  const response = await (isLarge ? queueOf(cluster.metadata).run(describe) : describe()).catch((error: unknown) => {
     // Clients would take an empty list to mean that all topics were deleted. They retry after a closed connection.
     if (topics === null) throw error;
     return codeAndMessageOf(error);
   });
   if ('code' in response) return errorResponse(response.code, cluster, topics);
-  const serving = new Set(response.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
-  const known = response.topics.map(({ error, name, topicId, internal: isInternal, partitions }) => ({
-    errorCode: error?.code ?? 0,
-    name,
-    topicId,
-    isInternal,
-    topicAuthorizedOperations:
-      request.includeTopicAuthorizedOperations && error === undefined
-        ? authorizedTopicOperations(ports, name)
-        : undefined,
-    partitions: partitions.map((partition) => partitionOf(name, partition, cluster, serving)),
-  }));
   const ids = new Set(response.topics.map(({ topicId }) => topicId));
   const unknown = topics?.filter(({ topicId }) => topicId !== '' && !ids.has(topicId)) ?? [];
   const missing = unknown.map(({ topicId }) => ({ errorCode: ErrorCode.UNKNOWN_TOPIC_ID, name: null, topicId }));
@@ -57,9 +49,51 @@ export const metadata: RequestHandler<typeof KEYS.metadata> = async (ports, requ
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? authorizedClusterOperations(ports)
       : undefined,
-    topics: [...known, ...missing],
+    topics: [...response.topics, ...missing],
   };
 };
+
+/** Above this many topics and partitions, a node builds one response with all topics at a time. */
+const LARGE_CLUSTER_ENTRIES = 50_000;
+const queues = new WeakMap<object, ConcurrencyLimit>();
+
+function queueOf(node: ClusterView['metadata']): ConcurrencyLimit {
+  const queue = queues.get(node) ?? new ConcurrencyLimit(1);
+  queues.set(node, queue);
+  return queue;
+}
+
+type MetadataRequest = Requests[typeof KEYS.metadata];
+
+/** Metadata has no pages, so each page is converted at once, and equal lists of brokers share one array. */
+async function describeTopics(ports: AdminPorts, request: MetadataRequest, topics: MetadataRequest['topics']) {
+  const lists = new Map<string, readonly number[]>();
+  const share = (ids: readonly number[]): readonly number[] => {
+    const key = ids.join();
+    if (!lists.has(key)) lists.set(key, [...ids]);
+    return lists.get(key) ?? ids;
+  };
+  const described = [];
+  let clusterId = '';
+  for await (const page of pagesOf(ports, topics, request.allowAutoTopicCreation)) {
+    clusterId = page.clusterId;
+    const serving = new Set(page.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
+    for (const { error, name, topicId, internal: isInternal, partitions } of page.topics) {
+      described.push({
+        errorCode: error?.code ?? 0,
+        name,
+        topicId,
+        isInternal,
+        topicAuthorizedOperations:
+          request.includeTopicAuthorizedOperations && error === undefined
+            ? authorizedTopicOperations(ports, name)
+            : undefined,
+        partitions: partitions.map((partition) => partitionOf(name, partition, ports.cluster, serving, share)),
+      });
+    }
+  }
+  return { clusterId, topics: described };
+}
 
 /** Clients handle these errors only per topic. */
 function errorResponse(errorCode: number, cluster: ClusterView, topics: Requests[typeof KEYS.metadata]['topics']) {
@@ -80,32 +114,43 @@ function partitionOf(
   { partition: partitionIndex, leader, leaderEpoch, replicas, isr }: v1.Partition,
   cluster: ClusterView,
   serving: ReadonlySet<number>,
+  share: (ids: readonly number[]) => readonly number[],
 ) {
   const leaderId = cluster.leaderOf(topic, partitionIndex, leader)?.id ?? -1;
   const errorCode = leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : 0;
   if (!cluster.hasBrokers) {
-    const nodes = leaderId < 0 ? [] : [leaderId];
+    const nodes = share(leaderId < 0 ? [] : [leaderId]);
     return { errorCode, partitionIndex, leaderId, leaderEpoch: UNKNOWN_EPOCH, replicaNodes: nodes, isrNodes: nodes };
   }
-  const offlineReplicas = replicas.filter((id) => !serving.has(id));
-  return { errorCode, partitionIndex, leaderId, leaderEpoch, replicaNodes: replicas, isrNodes: isr, offlineReplicas };
+  const offlineReplicas = share(replicas.filter((id) => !serving.has(id)));
+  return {
+    errorCode,
+    partitionIndex,
+    leaderId,
+    leaderEpoch,
+    replicaNodes: share(replicas),
+    isrNodes: share(isr),
+    offlineReplicas,
+  };
 }
 
 /** `topics`: null for all. */
-export async function fetchTopicMetadata(
-  channel: AdminPorts['channel'],
-  topics: Requests[typeof KEYS.metadata]['topics'],
+async function* pagesOf(
+  ports: AdminPorts,
+  topics: MetadataRequest['topics'],
   allowAutoTopicCreation: boolean,
-): Promise<v1.GetMetadataResponse> {
-  const client = channel.client(v1.MetadataServiceDefinition);
-  const names = topics?.flatMap(({ topicId, name }) => (topicId === '' && name !== null ? name : [])) ?? [];
-  const ids = new Set(topics?.flatMap(({ topicId }) => (topicId === '' ? [] : topicId)));
-  // An empty list of names would return all topics.
-  const brokersOnly = topics !== null && names.length === 0;
-  const response = await client.getMetadata({ topics: names, brokersOnly, allowAutoTopicCreation });
-  if (ids.size === 0) return response;
-  const all = await client.getMetadata(v1.GetMetadataRequest.create({}));
-  return { ...response, topics: [...response.topics, ...all.topics.filter(({ topicId }) => ids.has(topicId))] };
+): AsyncGenerator<v1.GetMetadataResponse, void, undefined> {
+  if (topics === null) {
+    yield* pagesOfAllTopics(ports);
+    return;
+  }
+  const names = topics.flatMap(({ topicId, name }) => (topicId === '' && name !== null ? name : []));
+  yield* pagesOfNamedTopics(ports, names, allowAutoTopicCreation);
+  const ids = new Set(topics.flatMap(({ topicId }) => (topicId === '' ? [] : topicId)));
+  if (ids.size === 0) return;
+  const found = (await topicHeaders(ports.channel)).flatMap(({ name, topicId }) => (ids.has(topicId) ? name : []));
+  for await (const page of pagesOfNamedTopics(ports, found, false))
+    yield { ...page, topics: page.topics.filter(({ topicId }) => ids.has(topicId)) };
 }
 
 /** FindCoordinator: from this version on, a request can contain several keys. */

@@ -7,7 +7,7 @@ import { authorizedTopicOperations } from '../requests/authorized-operations.js'
 import { codeAndMessageOf, errorFields, errorResult, groupByTopic, inOrder } from '../requests/request-handler.js';
 import type { RequestHandler } from '../requests/request-handler.js';
 import type { KEYS } from '../schema/gen/table.js';
-import { fetchTopicMetadata } from './metadata-requests.js';
+import { pagesOfAllTopics, pagesOfNamedTopics } from './topic-pages.js';
 import { MANUAL_ASSIGNMENT_UNSUPPORTED } from './topic-requests.js';
 
 const { ElectionType, ErrorCode } = v1;
@@ -123,47 +123,50 @@ export const describeTopicPartitions: RequestHandler<typeof KEYS.describeTopicPa
   ports,
   { topics, responsePartitionLimit, cursor },
 ) => {
-  const { channel, cluster } = ports;
+  const { cluster } = ports;
   const isListed = topics.length === 0 || topics.some(({ name }) => name === cursor?.topicName);
   if (cursor !== null && (!isListed || cursor.partitionIndex < 0)) {
     return { topics: topics.map(({ name }) => ({ name, errorCode: ErrorCode.INVALID_REQUEST })) };
   }
-  const requested = topics.length === 0 ? null : topics.map(({ name }) => ({ name, topicId: '' }));
-  const response = await fetchTopicMetadata(channel, requested, false);
-  const serving = new Set(response.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
+  const first = cursor?.topicName ?? '';
+  const names = topics.flatMap(({ name }) => (name < first ? [] : name)).sort();
+  const pages = topics.length === 0 ? pagesOfAllTopics(ports, first) : pagesOfNamedTopics(ports, names, false);
   let remainingPartitions = Math.min(
     MAX_PARTITIONS,
     responsePartitionLimit > 0 ? responsePartitionLimit : MAX_PARTITIONS,
   );
   const described = [];
-  for (const topic of response.topics.toSorted((one, other) => (one.name < other.name ? -1 : 1))) {
-    if (cursor !== null && topic.name < cursor.topicName) continue;
-    const from = topic.name === cursor?.topicName ? cursor.partitionIndex : 0;
-    const partitions = topic.partitions.slice(from, from + remainingPartitions);
-    remainingPartitions -= partitions.length;
-    const { error, name, topicId, internal: isInternal } = topic;
-    described.push({
-      errorCode: error?.code ?? 0,
-      name,
-      topicId,
-      isInternal,
-      topicAuthorizedOperations: error === undefined ? authorizedTopicOperations(ports, name) : undefined,
-      partitions: partitions.map(({ partition: partitionIndex, leader, leaderEpoch, replicas, isr, ...rest }) => ({
-        errorCode: leader < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : 0,
-        partitionIndex,
-        leaderEpoch,
-        leaderId: cluster.leaderOf(name, partitionIndex, leader)?.id ?? -1,
-        replicaNodes: replicas,
-        isrNodes: isr,
-        // Clients do not accept null for either field.
-        eligibleLeaderReplicas: rest.eligibleLeaderReplicas,
-        lastKnownElr: [],
-        offlineReplicas: replicas.filter((id) => !serving.has(id)),
-      })),
-    });
-    const end = from + partitions.length;
-    if (end < topic.partitions.length)
-      return { topics: described, nextCursor: { topicName: name, partitionIndex: end } };
+  for await (const page of pages) {
+    const serving = new Set(page.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
+    for (const topic of page.topics) {
+      if (cursor !== null && topic.name < cursor.topicName) continue;
+      const from = topic.name === cursor?.topicName ? cursor.partitionIndex : 0;
+      const partitions = topic.partitions.slice(from, from + remainingPartitions);
+      remainingPartitions -= partitions.length;
+      const { error, name, topicId, internal: isInternal } = topic;
+      described.push({
+        errorCode: error?.code ?? 0,
+        name,
+        topicId,
+        isInternal,
+        topicAuthorizedOperations: error === undefined ? authorizedTopicOperations(ports, name) : undefined,
+        partitions: partitions.map(({ partition: partitionIndex, leader, leaderEpoch, replicas, isr, ...rest }) => ({
+          errorCode: leader < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : 0,
+          partitionIndex,
+          leaderEpoch,
+          leaderId: cluster.leaderOf(name, partitionIndex, leader)?.id ?? -1,
+          replicaNodes: replicas,
+          isrNodes: isr,
+          // Clients do not accept null for either field.
+          eligibleLeaderReplicas: rest.eligibleLeaderReplicas,
+          lastKnownElr: [],
+          offlineReplicas: replicas.filter((id) => !serving.has(id)),
+        })),
+      });
+      const end = from + partitions.length;
+      if (end < topic.partitions.length)
+        return { topics: described, nextCursor: { topicName: name, partitionIndex: end } };
+    }
   }
   return { topics: described };
 };

@@ -9,6 +9,7 @@ import type { AdminPorts, RequestHandler } from '../requests/request-handler.js'
 import { configOf, settingsOf, TOPIC } from './config-requests.js';
 import type { KEYS } from '../schema/gen/table.js';
 import type { Requests } from '../schema/gen/types.js';
+import { topicHeaders } from './topic-pages.js';
 
 const { ErrorCode } = v1;
 
@@ -137,7 +138,7 @@ export const deleteTopics: RequestHandler<typeof KEYS.deleteTopics> = async (
 };
 
 async function namesById(channel: AdminPorts['channel']): Promise<ReadonlyMap<string, string>> {
-  const { topics } = await channel.client(v1.MetadataServiceDefinition).getMetadata(v1.GetMetadataRequest.create({}));
+  const topics = await topicHeaders(channel);
   return new Map(topics.map(({ name, topicId }) => [topicId, name]));
 }
 

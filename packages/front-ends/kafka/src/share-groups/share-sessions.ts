@@ -25,6 +25,7 @@ import { ShareStream } from './share-stream.js';
 import type { HeldRecord, SharePorts, ShareSession as Session } from './share-stream.js';
 import { unknownTopicIdError } from '../cluster/cluster-view.js';
 import { encodeAcquiredRecords } from './acquired-records.js';
+import { topicHeaders } from '../admin/topic-pages.js';
 
 export interface ShareSessionPorts extends Omit<SharePorts, 'shares'> {
   readonly channel: Channel;
@@ -224,10 +225,7 @@ export class ShareSessions {
     const { topics } = session;
     const unknown = new Set(added.map(({ topicId }) => topicId).filter((topicId) => !topics.has(topicId)));
     if (unknown.size > 0) {
-      const all = await this.ports.channel
-        .client(v1.MetadataServiceDefinition)
-        .getMetadata(v1.GetMetadataRequest.create({}));
-      for (const { topicId, name } of all.topics) {
+      for (const { topicId, name } of await topicHeaders(this.ports.channel)) {
         if (unknown.has(topicId)) topics.set(topicId, { name, partitions: new Set(), isKnown: false });
       }
     }

@@ -4,8 +4,8 @@
  */
 import { randomUUID } from 'node:crypto';
 import { present } from '@barnabas/common';
-import { BarnabasError, v1 } from '@barnabas/protocol';
-import type { Lineage } from '@barnabas/protocol';
+import { BarnabasError, partitionPageKey, readAllPages, v1 } from '@barnabas/protocol';
+import type { Lineage, Page, PageRequest } from '@barnabas/protocol';
 import { REQUEST_ID_HEADER } from '@barnabas/rpc';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
@@ -41,6 +41,7 @@ import {
   fromWireNodes,
   fromWireQuorum,
   fromWireReplicas,
+  fromWireTopic,
   toWireSelection,
   toWireVoter,
 } from './cluster-mapping.js';
@@ -208,8 +209,12 @@ export class Admin {
   async listTopics(
     options: AdminCallOptions & { readonly internal?: boolean } = {},
   ): Promise<readonly TopicDescription[]> {
-    const { topics } = await this.#getMetadata([], options);
-    const described = mapResults(topics, describe);
+    const fetchPage = async (page: PageRequest) => {
+      const response = await Admin.getMetadata(this, v1.GetMetadataRequest.create(page), options);
+      return { items: response.topics, nextPageToken: response.nextPageToken };
+    };
+    const topics = await readAllPages(fetchPage, ({ name }) => name);
+    const described = mapResults(topics, fromWireTopic);
     const displayed = options.internal === true ? described : described.filter(({ internal }) => !internal);
     return [...displayed].sort((left, right) => (left.name < right.name ? -1 : 1));
   }
@@ -218,11 +223,11 @@ export class Admin {
   async describeTopics(names: readonly string[], options: AdminCallOptions = {}): Promise<readonly TopicDescription[]> {
     // On the wire, an empty list means all topics.
     if (names.length === 0) return [];
-    const { topics } = await this.#getMetadata(names, options);
+    const { topics } = await Admin.getMetadata(this, v1.GetMetadataRequest.create({ topics: [...names] }), options);
     const byName = new Map(topics.map((topic) => [topic.name, topic]));
     return mapResults(
       names.map((name) => byName.get(name) ?? missingTopicError(name)),
-      describe,
+      fromWireTopic,
     );
   }
 
@@ -410,9 +415,8 @@ export class Admin {
   async describeReplicas(
     options: AdminCallOptions & { readonly topics?: readonly TopicSelection[] } = {},
   ): Promise<readonly PartitionReplicas[]> {
-    const request = { topics: toWireSelection(options.topics ?? []) };
-    const { results } = await this.#admin((stub, call) => stub.describeReplicas(request, call), options);
-    return results.map(fromWireReplicas);
+    const topics = toWireSelection(options.topics ?? []);
+    return readAllPages((page) => Admin.replicaPage(this, { topics, ...page }, options), partitionPageKey);
   }
 
   /**
@@ -672,9 +676,26 @@ export class Admin {
     return this.#groups.lag(groupIds, options);
   }
 
-  #getMetadata(topics: readonly string[], options: AdminCallOptions): Promise<v1.GetMetadataResponse> {
-    const request = { topics: [...topics], allowAutoTopicCreation: false, brokersOnly: false };
-    return this.#metadata((stub, call) => stub.getMetadata(request, call), options);
+  /** @internal */
+  static getMetadata(
+    admin: Admin,
+    request: v1.GetMetadataRequest,
+    options: AdminCallOptions,
+  ): Promise<v1.GetMetadataResponse> {
+    return admin.#metadata((stub, call) => stub.getMetadata(request, call), options);
+  }
+
+  /** @internal */
+  static async replicaPage(
+    admin: Admin,
+    request: v1.DescribeReplicasRequest,
+    options: AdminCallOptions,
+  ): Promise<Page<PartitionReplicas>> {
+    const { results, nextPageToken } = await admin.#admin(
+      (stub, call) => stub.describeReplicas(request, call),
+      options,
+    );
+    return { items: results.map(fromWireReplicas), nextPageToken };
   }
 
   #admin<T>(run: (stub: AdminStub, call: CallOptions) => Promise<T>, options: AdminCallOptions): Promise<T> {
@@ -725,10 +746,6 @@ function toWireTarget(topic: string, partition: number, replicas: readonly numbe
   if (replicas?.length !== 0) return [...(replicas ?? [])];
   const text = `The replica list of ${topic}-${partition} is empty. Specify at least one broker, or null to cancel the reassignment.`;
   throw new BarnabasError('INVALID_REPLICA_ASSIGNMENT', text, { topic, partition });
-}
-
-function describe({ name, topicId, internal, partitions, lastGrowth }: v1.Topic): TopicDescription {
-  return { name, topicId, internal, partitions, ...(lastGrowth && { lastGrowth }) };
 }
 
 function missingTopicError(name: string): v1.Topic {

@@ -11,6 +11,7 @@ import type {
   PartitionReplicas,
   QuorumDescription,
   QuorumReplica,
+  TopicDescription,
   TopicSelection,
 } from './cluster-types.js';
 import { fromWireProgress } from './mirrors.js';
@@ -24,6 +25,10 @@ export function describeBroker(broker: v1.Broker): BrokerDescription {
   const { inControlledShutdown, decommissioning, machine } = broker;
   const machineField = machine === undefined ? {} : { machine };
   return { ...fromWireBroker(broker), inControlledShutdown, decommissioning, ...machineField };
+}
+
+export function fromWireTopic({ name, topicId, internal, partitions, lastGrowth }: v1.Topic): TopicDescription {
+  return { name, topicId, internal, partitions, ...(lastGrowth && { lastGrowth }) };
 }
 
 export function toWireSelection(topics: readonly TopicSelection[]): v1.TopicPartitions[] {

@@ -24,9 +24,10 @@ export async function supportTopicsAmong(
   const ambiguous = names.filter((name) => STREAMS_SUFFIX.test(name) && !isSupportTopic(name));
   // If the groups cannot be listed, the ambiguous topics stay visible.
   const groups = ambiguous.length === 0 ? [] : await admin.listGroups({ timeoutMs: 2_000 }).catch(() => []);
+  const groupIds = new Set(groups.map(({ groupId }) => groupId));
   const isOwned = (name: string) => {
     const stem = name.replace(STREAMS_SUFFIX, '');
-    return groups.some(({ groupId }) => stem.startsWith(`${groupId}-`));
+    return [...stem.matchAll(/-/g)].some(({ index }) => groupIds.has(stem.slice(0, index)));
   };
   return new Set([...names.filter(isSupportTopic), ...ambiguous.filter(isOwned)]);
 }
@@ -36,7 +37,14 @@ export async function listUserTopics(
   admin: Pick<Admin, 'listGroups' | 'listTopics'>,
   options: { readonly timeoutMs?: number } = {},
 ) {
-  const topics = await admin.listTopics(options);
+  return withoutSupportTopics(admin, await admin.listTopics(options));
+}
+
+/** Removes the support topics from a list. */
+export async function withoutSupportTopics<T extends { readonly name: string }>(
+  admin: Pick<Admin, 'listGroups'>,
+  topics: readonly T[],
+): Promise<T[]> {
   const hidden = await supportTopicsAmong(
     admin,
     topics.map(({ name }) => name),

@@ -11,8 +11,10 @@ import {
   coordinatorPartition,
   errorFromProto,
   toBarnabasError,
+  readAllPages,
   v1,
 } from '@barnabas/protocol';
+import type { PageRequest } from '@barnabas/protocol';
 import { countdown } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { callLeaders } from '../cluster/leader-calls.js';
@@ -56,7 +58,13 @@ export class GroupAdmin {
       entries: partitions,
       timeoutMs: remainingMs(),
       send: async (channel, entries, call) => {
-        const { groups, errors } = await channel.client(v1.GroupServiceDefinition).listGroups(request, call);
+        const errors: v1.Error[] = [];
+        const fetchPage = async (page: PageRequest) => {
+          const response = await channel.client(v1.GroupServiceDefinition).listGroups({ ...request, ...page }, call);
+          errors.push(...response.errors);
+          return { items: response.groups, nextPageToken: response.nextPageToken };
+        };
+        const groups = await readAllPages(fetchPage, ({ groupId }) => groupId);
         const groupPartitions = groups.map((group) => ({
           group,
           partition: coordinatorPartition(group.groupId, count),

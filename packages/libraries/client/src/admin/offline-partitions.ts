@@ -1,7 +1,8 @@
 /** Finds partitions that accept no writes. See share-group-state.ts for why these are functions and not methods. */
-import type { BarnabasError } from '@barnabas/protocol';
+import { partitionPageKey, readPages } from '@barnabas/protocol';
+import type { BarnabasError, PageRequest } from '@barnabas/protocol';
 import type { AdminCallOptions } from './admin-types.js';
-import type { Admin } from './admin.js';
+import { Admin } from './admin.js';
 import type { OfflinePartition, PartitionReplicas, TopicSelection } from './cluster-types.js';
 
 /**
@@ -20,9 +21,31 @@ export async function listOfflinePartitions(
   admin: Pick<Admin, 'describeReplicas'>,
   options: AdminCallOptions & { readonly topics?: readonly TopicSelection[] } = {},
 ): Promise<readonly OfflinePartition[]> {
-  return (await admin.describeReplicas(options)).flatMap((described) => {
-    const { topic, partition } = described;
-    const reason = offlineReason(described);
-    return reason === undefined ? [] : [{ topic, partition, reason }];
-  });
+  return (await admin.describeReplicas(options)).flatMap(asOffline);
+}
+
+/**
+ * Lists the partitions that have a leader, which reports that they reject writes. Leaders send only those. Stops after
+ * the page that reaches `limit`.
+ */
+export async function listUnwritablePartitions(
+  admin: Admin,
+  options: AdminCallOptions,
+  limit: number = Infinity,
+): Promise<readonly OfflinePartition[]> {
+  const fetchPage = (page: PageRequest) =>
+    Admin.replicaPage(admin, { topics: [], unwritableOnly: true, ...page }, options);
+  const found: OfflinePartition[] = [];
+  for await (const page of readPages(fetchPage, partitionPageKey)) {
+    // A node of an earlier release returns all partitions.
+    for (const described of page) found.push(...asOffline(described));
+    if (found.length >= limit) break;
+  }
+  return found;
+}
+
+function asOffline(described: PartitionReplicas): readonly OfflinePartition[] {
+  const { topic, partition } = described;
+  const reason = offlineReason(described);
+  return reason === undefined ? [] : [{ topic, partition, reason }];
 }

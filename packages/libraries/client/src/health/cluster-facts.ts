@@ -5,20 +5,42 @@ import type { AdminCallOptions } from '../admin/admin-types.js';
 import type { QuorumDescription, TopicDescription } from '../admin/cluster-types.js';
 import type { Admin } from '../admin/admin.js';
 import type { BrokerLogDirs } from '../admin/log-dirs.js';
-import { listOfflinePartitions } from '../admin/offline-partitions.js';
+import { listUnwritablePartitions } from '../admin/offline-partitions.js';
 import type { NodeScrub } from '../admin/scrub.js';
+import { summarizeTopics } from '../admin/topic-summaries.js';
+import type { TopicSummaries } from '../admin/topic-summaries.js';
 import { isSilent } from './diagnose.js';
 import type { ClusterFacts } from './diagnose.js';
+import { MAX_ITEMS } from './findings.js';
 
 /** An unhealthy cluster responds late or not at all. */
 const OPTIONS = { timeoutMs: 8_000 };
 /** An older release lacks some calls, and a missing permission has a finding of its own. */
 const EXPECTED_ERRORS: readonly string[] = ['UNSUPPORTED_VERSION', 'CLUSTER_AUTHORIZATION_FAILED'];
 
+/** The topics of one DescribeConfigs request. */
+const CONFIG_BATCH = 1_000;
+
+type SummaryFacts = ClusterFacts & {
+  readonly clusterId: string;
+  readonly summaries: TopicSummaries['topics'];
+  readonly shares: TopicSummaries['shares'];
+};
+
+/** Like `summaryFacts`, and also loads every partition into `topics`. */
 export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { readonly clusterId: string }> {
-  const [{ clusterId, brokers }, topics] = await Promise.all([
-    admin.describeCluster(OPTIONS),
+  const [{ summaries: _summaries, shares: _shares, ...facts }, topics] = await Promise.all([
+    summaryFacts(admin),
     admin.listTopics({ ...OPTIONS, internal: true }),
+  ]);
+  return { ...facts, topics };
+}
+
+/** Asks only for counts and problems, so it suits clusters of any size. `topics` is empty. */
+export async function summaryFacts(admin: Admin): Promise<SummaryFacts> {
+  const [{ clusterId, brokers }, { topics, shares }] = await Promise.all([
+    admin.describeCluster(OPTIONS),
+    summarizeTopics(admin, OPTIONS),
   ]);
   const unfenced = brokers.filter(({ fenced }) => !fenced).map(({ id }) => id);
   const quorumQuery = attempt(admin.describeQuorum(OPTIONS));
@@ -27,7 +49,7 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
     quorumQuery.then(({ value }) => value && attempt(scrubsOf(admin, unfenced, value))),
     attempt(admin.describeNodes(OPTIONS)),
     attempt(admin.describeHealing(OPTIONS)),
-    attempt(listOfflinePartitions(admin, OPTIONS)),
+    attempt(listUnwritablePartitions(admin, OPTIONS, MAX_ITEMS)),
     unfenced.length === 0 ? undefined : attempt(logReportsOf(admin, unfenced)),
     // A failure hides no partition, because one below its minimum is also under-replicated.
     attempt(minIsrOf(admin, topics, OPTIONS)),
@@ -43,7 +65,9 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
   return {
     clusterId,
     brokers,
-    topics,
+    topics: [],
+    summaries: topics,
+    shares,
     quorum: quorum.value,
     quorumError: quorum.error?.message,
     isUnauthorized: quorum.error?.errorName === 'CLUSTER_AUTHORIZATION_FAILED',
@@ -89,13 +113,16 @@ function scrubsOf(admin: Admin, brokers: readonly number[], quorum: QuorumDescri
 /** min.insync.replicas of each topic. */
 export async function minIsrOf(
   admin: Admin,
-  topics: readonly TopicDescription[],
+  topics: readonly Pick<TopicDescription, 'name'>[],
   options: AdminCallOptions = {},
 ): Promise<ReadonlyMap<string, number>> {
-  if (topics.length === 0) return new Map();
-  const resources = topics.map(({ name }) => ({ type: 'topic', name }) as const);
-  const described = await admin.describeConfigs(resources, { ...options, keys: ['min.insync.replicas'] });
-  return new Map(described.map(({ resource, entries }) => [resource.name, Number(entries[0]?.value ?? 1)]));
+  const minIsr = new Map<string, number>();
+  for (let start = 0; start < topics.length; start += CONFIG_BATCH) {
+    const resources = topics.slice(start, start + CONFIG_BATCH).map(({ name }) => ({ type: 'topic', name }) as const);
+    const described = await admin.describeConfigs(resources, { ...options, keys: ['min.insync.replicas'] });
+    for (const { resource, entries } of described) minIsr.set(resource.name, Number(entries[0]?.value ?? 1));
+  }
+  return minIsr;
 }
 
 async function attempt<T>(query: Promise<T>): Promise<{ readonly value?: T; readonly error?: BarnabasError }> {

@@ -139,3 +139,11 @@ test('a failed disk and unrepaired damage are reported although every partition 
   expect([scrubbed([]), scrubbed(['t-0: bad checksum'])]).toEqual([[], ['warning damaged-logs']]);
   expect(checks({ withFailedDisks: [1] })).toEqual(['warning failed-disks']);
 });
+
+test('a finding counts all affected partitions, but names a bounded number', () => {
+  const partitions = Array.from({ length: 6_000 }, (_, number) => ({ ...partition([1, 2]), partition: number }));
+  const topics = ['a', 'b'].map((name) => ({ name, topicId: '', internal: false, partitions }));
+  const [finding] = diagnose(clusterFacts({ topics }));
+  expect(finding?.text).toBe('12000 partitions (a-0, a-1, a-2, a-3, a-4, …) with out-of-sync replicas');
+  expect(finding?.items).toHaveLength(10_000);
+});

@@ -6,20 +6,20 @@
  *   H1  without findings, every partition accepts writes at full replication
  *   H2  every finding is real
  */
-import { isUnderReplicated, machineOf, requiredIsrOf } from '@barnabas/common';
+import { TopicSummarizer } from '@barnabas/common';
 import type {
   BrokerDescription,
   HealingDescription,
   NodeDescription,
   OfflinePartition,
-  PartitionDescription,
   QuorumDescription,
   QuorumReplica,
   TopicDescription,
 } from '../admin/cluster-types.js';
 import type { StalledCleanup } from '../admin/log-dirs.js';
 import type { NodeScrub } from '../admin/scrub.js';
-import { about, isCritical } from './findings.js';
+import type { TopicSummary } from '../admin/topic-summaries.js';
+import { about, isCritical, MAX_ITEMS } from './findings.js';
 import type { Finding } from './findings.js';
 
 /** Each check, and the chart's alert for the same condition. Null if Prometheus has no equivalent. */
@@ -53,7 +53,9 @@ export interface ClusterFacts {
   /** Undefined if the controllers could not be queried; `quorumError` gives the reason. */
   readonly quorum: QuorumDescription | undefined;
   readonly quorumError: string | undefined;
+  /** Not used if `summaries` is set. */
   readonly topics: readonly TopicDescription[];
+  readonly summaries?: readonly TopicSummary[];
   /** Each topic's min.insync.replicas. Empty if it could not be queried. */
   readonly minIsr: ReadonlyMap<string, number>;
   /** Partitions that their leaders report as offline. Absent if the leaders could not be queried. */
@@ -84,24 +86,15 @@ export function isSilent({ id, lastContactMs }: QuorumReplica, { leaderId }: Quo
 
 /** Returns the findings, most severe first. */
 export function diagnose(facts: ClusterFacts): readonly Finding[] {
-  const { brokers, topics, minIsr } = facts;
-  const partitions = topics.flatMap(({ name, partitions: all }) =>
-    all.map((partition) => ({
-      name: `${name}-${partition.partition}`,
-      partition,
-      requiredIsr: requiredIsrOf(minIsr.get(name) ?? 1, partition),
-    })),
-  );
-  const named = (isWrong: (partition: PartitionDescription, requiredIsr: number) => boolean) =>
-    partitions.filter(({ partition, requiredIsr }) => isWrong(partition, requiredIsr)).map(({ name }) => name);
-  const leaderless = new Set(named(isOffline));
-  const unwritable = (facts.offline ?? []).filter((item) => !leaderless.has(`${item.topic}-${item.partition}`));
+  const { brokers, minIsr } = facts;
+  const topics = summariesOf(facts);
+  const unwritable = withLeader(facts.offline ?? [], topics);
   const findings = [
     ...hungDiskFindings(facts),
     ...auditFindings(facts),
     ...(facts.isUnauthorized === true ? [unauthorized] : quorumFindings(facts)),
     ...(brokers.length > 0 ? [] : [noBrokers]),
-    ...about([...leaderless], 'partition', {
+    ...aboutPartitions(topics, ({ leaderless }) => leaderless, {
       check: 'offline-partitions',
       severity: 'critical',
       text: 'without a leader: reads and writes fail',
@@ -113,37 +106,29 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
       {
         check: 'offline-partitions',
         severity: 'critical',
-        text: `offline: writes fail (${unwritable[0]?.reason.message ?? ''})`,
+        text: `${unwritable.length >= MAX_ITEMS ? 'or more ' : ''}offline: writes fail (${unwritable[0]?.reason.message ?? ''})`,
         advice:
           'follow the remedy in the error, or free up space on the leaders\' disks or repair them; see "barnabas topics describe --unavailable"',
       },
     ),
-    ...about(
-      named((one, requiredIsr) => !isOffline(one) && one.isr.length < requiredIsr),
-      'partition',
-      {
-        check: 'under-min-isr',
-        severity: 'critical',
-        text: 'with fewer in-sync replicas than min.insync.replicas: writes with acks=all are rejected',
-        advice: 'start the brokers that host their replicas',
-      },
-    ),
-    ...about(
-      named((one) => !isOffline(one) && isUnderReplicated(one)),
-      'partition',
-      {
-        check: 'under-replicated',
-        severity: 'warning',
-        text: 'with out-of-sync replicas',
-        advice:
-          'wait for the replicas to catch up, or start their brokers; see "barnabas topics describe --under-replicated"',
-      },
-    ),
+    ...aboutPartitions(topics, (topic) => underMinIsrOf(topic, minIsr), {
+      check: 'under-min-isr',
+      severity: 'critical',
+      text: 'with fewer in-sync replicas than min.insync.replicas: writes with acks=all are rejected',
+      advice: 'start the brokers that host their replicas',
+    }),
+    ...aboutPartitions(topics, ({ underReplicated }) => underReplicated, {
+      check: 'under-replicated',
+      severity: 'warning',
+      text: 'with out-of-sync replicas',
+      advice:
+        'wait for the replicas to catch up, or start their brokers; see "barnabas topics describe --under-replicated"',
+    }),
     ...damageFindings(facts),
     ...keptLogFindings(facts),
     ...healingFindings(facts),
     ...stallFindings(facts),
-    ...about(named(sharesMachine(brokers)), 'partition', {
+    ...aboutPartitions(topics, ({ onOneMachine }) => onOneMachine, {
       check: 'one-machine',
       severity: 'warning',
       text: 'with all replicas on one machine, although other machines are available: one failure takes all replicas offline',
@@ -180,18 +165,46 @@ const unauthorized: Finding = {
   items: [],
 };
 
-function isOffline({ leader }: PartitionDescription): boolean {
-  return leader < 0;
+/** The topics of the facts, as summaries. */
+export function summariesOf({ summaries, topics, brokers }: ClusterFacts): readonly TopicSummary[] {
+  const summarizer = new TopicSummarizer(brokers);
+  return summaries ?? topics.map(({ partitions, ...topic }) => ({ ...topic, ...summarizer.summarize(partitions) }));
 }
 
-/** Tests whether all replicas of a partition are on one machine although the cluster has several. */
-function sharesMachine(brokers: readonly BrokerDescription[]): (partition: PartitionDescription) => boolean {
-  const machines = new Map(brokers.map((broker) => [broker.id, machineOf(broker)]));
-  const hasOthers = new Set(machines.values()).size > 1;
-  return ({ replicas }) => {
-    const used = replicas.map((id) => machines.get(id) ?? `broker ${id}`);
-    return hasOthers && used.length > 1 && used.every((machine) => machine === used[0]);
-  };
+/** The partitions that have a leader, but fewer in-sync replicas than the topic's min.insync.replicas. */
+export function underMinIsrOf(
+  { name, underReplicated, isrSizes }: TopicSummary,
+  minIsr: ClusterFacts['minIsr'],
+): readonly number[] {
+  const minimum = minIsr.get(name) ?? 1;
+  return underReplicated.filter((_, index) => (isrSizes[index] ?? 0) < minimum);
+}
+
+/** Leaderless partitions have a finding of their own. */
+function withLeader(
+  offline: readonly OfflinePartition[],
+  topics: readonly TopicSummary[],
+): readonly OfflinePartition[] {
+  const names = new Set(offline.map(({ topic }) => topic));
+  const affected = topics.filter(({ name }) => names.has(name));
+  const leaderless = new Map(affected.map((topic) => [topic.name, new Set(topic.leaderless)]));
+  return offline.filter(({ topic, partition }) => leaderless.get(topic)?.has(partition) !== true);
+}
+
+/** Counts all selected partitions, but names only the first. */
+function aboutPartitions(
+  topics: readonly TopicSummary[],
+  select: (topic: TopicSummary) => readonly number[],
+  finding: Omit<Finding, 'items'>,
+): readonly Finding[] {
+  const names: string[] = [];
+  let total = 0;
+  for (const topic of topics) {
+    const numbers = select(topic);
+    total += numbers.length;
+    for (const number of numbers.slice(0, MAX_ITEMS - names.length)) names.push(`${topic.name}-${number}`);
+  }
+  return about(names, 'partition', finding, total);
 }
 
 function auditFindings({ nodes = [] }: ClusterFacts): readonly Finding[] {

@@ -9,13 +9,14 @@ export interface Finding {
   readonly severity: Severity;
   readonly text: string;
   readonly advice: string;
-  /** Names of brokers, controllers or partitions. */
+  /** Names of brokers, controllers or partitions: the first 10,000. `text` gives their number. */
   readonly items: readonly string[];
 }
 
 export type HealthStatus = 'healthy' | 'degraded' | 'unhealthy';
 
 const MAX_SHOWN_ITEMS = 5;
+export const MAX_ITEMS = 10_000;
 
 export function healthStatusOf(findings: readonly Finding[]): HealthStatus {
   if (findings.length === 0) return 'healthy';
@@ -26,13 +27,20 @@ export function isCritical({ severity }: Finding): boolean {
   return severity === 'critical';
 }
 
-/** Builds a finding about the items, or none if there are no items. */
+/** Builds a finding about the items, or none if there are no items. `total` is their number, if `items` are the first. */
 export function about(
   items: readonly string[],
   noun: string,
   { text, ...rest }: Omit<Finding, 'items'>,
+  total: number = items.length,
 ): readonly Finding[] {
   if (items.length === 0) return [];
   const displayed = items.slice(0, MAX_SHOWN_ITEMS).join(', ') + (items.length > MAX_SHOWN_ITEMS ? ', …' : '');
-  return [{ ...rest, text: `${items.length} ${noun}${items.length === 1 ? '' : 's'} (${displayed}) ${text}`, items }];
+  return [
+    {
+      ...rest,
+      text: `${total} ${noun}${total === 1 ? '' : 's'} (${displayed}) ${text}`,
+      items: items.slice(0, MAX_ITEMS),
+    },
+  ];
 }

@@ -1,6 +1,6 @@
 /** Cluster health, for the command line, the console and the simulator. */
-export { clusterFacts, minIsrOf } from './cluster-facts.js';
-export { ALERT_BY_CHECK, diagnose } from './diagnose.js';
+export { clusterFacts, minIsrOf, summaryFacts } from './cluster-facts.js';
+export { ALERT_BY_CHECK, diagnose, summariesOf, underMinIsrOf } from './diagnose.js';
 export type { ClusterFacts } from './diagnose.js';
 export { about, healthStatusOf } from './findings.js';
 export type { Finding } from './findings.js';

@@ -240,7 +240,9 @@ export class AccessControl {
           }
         }
         if (name === 'getMetadata') return this.#metadata(request as v1.GetMetadataRequest, handler, context);
-        return this.#filterResponse(name, await handler(request, context), context.caller);
+        const isVisible = (groupId: string): boolean => this.#canList(context.caller, 'GROUP', groupId);
+        const authorized = name === 'listGroups' ? { ...(request as v1.ListGroupsRequest), isVisible } : request;
+        return this.#filterResponse(name, await handler(authorized, context), context.caller);
       };
       return [name, unary];
     });
@@ -401,10 +403,9 @@ export class AccessControl {
     const topics = names.filter((name) => !rejected.has(name));
     // An empty list would request all topics.
     const brokersOnly = request.brokersOnly || (names.length > 0 && topics.length === 0);
-    const response = (await handler({ ...request, topics, brokersOnly }, context)) as v1.GetMetadataResponse;
-    if (names.length === 0) {
-      return { ...response, topics: response.topics.filter(({ name }) => this.#canDescribeTopic(caller, name)) };
-    }
+    const isVisible = (name: string): boolean => this.#canDescribeTopic(caller, name);
+    const response = (await handler({ ...request, topics, brokersOnly, isVisible }, context)) as v1.GetMetadataResponse;
+    if (names.length === 0) return { ...response, topics: response.topics.filter(({ name }) => isVisible(name)) };
     const byName = new Map([...response.topics.map((topic) => [topic.name, topic] as const), ...rejected]);
     return { ...response, topics: names.flatMap((name) => byName.get(name) ?? []) };
   }
@@ -426,12 +427,11 @@ export class AccessControl {
       const anyOf = each('DESCRIBE', 'TOPIC', topics);
       if (!anyOf.some((access) => this.#allows(caller, access))) this.#reportMissing(caller, anyOf, 'GetSchema');
     }
-    return filterResponse(
-      method,
-      response,
-      canDescribe,
-      (type, name) => canDescribe('CLUSTER', CLUSTER_NAME) || canDescribe(type, name),
-    );
+    return filterResponse(method, response, canDescribe, (type, name) => this.#canList(caller, type, name));
+  }
+
+  #canList(caller: Caller, type: ResourceType, name: string): boolean {
+    return this.#canDescribe(caller, 'CLUSTER', CLUSTER_NAME) || this.#canDescribe(caller, type, name);
   }
 
   #visible(message: unknown, caller: Caller): unknown {

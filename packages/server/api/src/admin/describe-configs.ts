@@ -30,6 +30,8 @@ export interface DescribeConfigsOptions {
 }
 
 const MAX_RESOURCES = 10_000;
+/** The resources of one forwarded call. Their descriptions must fit into a message. */
+const MAX_FORWARDED = 100;
 
 export async function describeConfigs(
   options: DescribeConfigsOptions,
@@ -41,32 +43,48 @@ export async function describeConfigs(
     throw new BarnabasError('INVALID_REQUEST', `A request can describe at most ${MAX_RESOURCES} resources`);
   }
   const budget = new RequestBudget();
-  const results = mapPaced(request.resources, async (resource) => {
-    // The keys are looked up for each resource.
-    budget.charge('values', request.keys.length);
-    const result = await describeOne(options, resource, request.keys, context);
+  const { resources, keys } = request;
+  // The keys are looked up for each resource.
+  budget.charge('values', keys.length * resources.length);
+  const forwarded = new Map<BrokerImage, Batch>();
+  const forward = (broker: BrokerImage, resource: v1.ConfigResource): Promise<v1.DescribeConfigsResult> => {
+    const { connector, interBrokerListener } = options;
+    let batch = forwarded.get(broker);
+    if (batch === undefined || batch.resources.length === MAX_FORWARDED) {
+      const batched: v1.ConfigResource[] = [];
+      // The call starts after the other resources of this turn have joined it.
+      const results = Promise.resolve().then(() => {
+        forwarded.delete(broker);
+        return queryBroker({ connector, broker, interBrokerListener, context }, { resources: batched, keys });
+      });
+      batch = { resources: batched, results };
+      forwarded.set(broker, batch);
+    }
+    const index = batch.resources.push(resource) - 1;
+    return batch.results.then((results) => results[index] as v1.DescribeConfigsResult);
+  };
+  const describeOne = async (resource: v1.ConfigResource): Promise<v1.DescribeConfigsResult> => {
+    try {
+      const route = routeOf(options, resource);
+      if (route.kind === 'here') return { resource, entries: route.describe(keys), error: undefined };
+      return await forward(route.broker, resource);
+    } catch (error) {
+      if (error instanceof InvariantError) throw error;
+      return { resource, entries: [], error: errorToProto(toBarnabasError(error)) };
+    }
+  };
+  const results = mapPaced(resources, async (resource) => {
+    const result = await describeOne(resource);
     budget.charge('describedValues', result.entries.length);
     return result;
   });
   return { results: await results };
 }
 
-async function describeOne(
-  options: DescribeConfigsOptions,
-  resource: v1.ConfigResource,
-  keys: string[],
-  context: CallContext,
-): Promise<v1.DescribeConfigsResult> {
-  try {
-    const route = routeOf(options, resource);
-    if (route.kind === 'here') return { resource, entries: route.describe(keys), error: undefined };
-    const { connector, interBrokerListener } = options;
-    const call: BrokerCall = { connector, broker: route.broker, interBrokerListener, context };
-    return await queryBroker(call, { resources: [resource], keys });
-  } catch (error) {
-    if (error instanceof InvariantError) throw error;
-    return { resource, entries: [], error: errorToProto(toBarnabasError(error)) };
-  }
+/** The resources that share one call to a broker. */
+interface Batch {
+  readonly resources: v1.ConfigResource[];
+  readonly results: Promise<readonly v1.DescribeConfigsResult[]>;
 }
 
 type Route =
@@ -108,12 +126,14 @@ function routeOf({ source, broker }: DescribeConfigsOptions, { type, name }: v1.
   }
 }
 
-async function queryBroker(call: BrokerCall, request: v1.DescribeConfigsRequest): Promise<v1.DescribeConfigsResult> {
+async function queryBroker(
+  call: BrokerCall,
+  request: v1.DescribeConfigsRequest,
+): Promise<readonly v1.DescribeConfigsResult[]> {
   const { results } = await callBroker(call, v1.AdminServiceDefinition, (client, options) =>
     client.describeConfigs(request, options),
   );
-  const [result] = results;
-  if (result === undefined)
+  if (results.length < request.resources.length)
     throw new BarnabasError('UNKNOWN_SERVER_ERROR', `Broker ${call.broker.id} returned no result`);
-  return result;
+  return results;
 }

@@ -1,7 +1,7 @@
 /** DescribeReplicas on an in-process network with a gateway, two leaders, and one broker that is down. */
 import { MemoryBudget, VirtualTime } from '@barnabas/common';
-import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
-import type { internal } from '@barnabas/protocol';
+import { BarnabasError, errorToProto, partitionPageKey, readPages, v1 } from '@barnabas/protocol';
+import type { internal, PageRequest } from '@barnabas/protocol';
 import { broker, ScriptedSource, TestNetwork, topic } from '@barnabas/metadata/testing';
 import type { AdminController } from '@barnabas/metadata/follower';
 import { adminForwarder } from './admin-forwarder.js';
@@ -136,4 +136,53 @@ test('rejects DescribeReplicas for too many topics, or on a node without metadat
   await expect(client.describeReplicas({ topics })).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
   source.image = new ScriptedSource().image;
   await expect(client.describeReplicas({ topics: [] })).rejects.toMatchObject({ errorName: 'BROKER_NOT_AVAILABLE' });
+});
+
+async function pagesOf(client: ReturnType<typeof serve>, request: v1.DescribeReplicasRequest, pageSize: number) {
+  const fetchPage = async (page: PageRequest) => {
+    const { results, nextPageToken } = await client.describeReplicas({ ...request, ...page });
+    return { items: results, nextPageToken };
+  };
+  const pages = [];
+  for await (const page of readPages(fetchPage, partitionPageKey, pageSize))
+    pages.push(page.map((result) => `${result.topic}-${result.partition}`).join());
+  return pages;
+}
+
+test('DescribeReplicas divides all partitions, or the named ones, into pages', async () => {
+  const client = serve('node:1');
+  expect(await pagesOf(client, { topics: [] }, 2)).toEqual(['a-0,a-1', 'a-2,b-0']);
+  const topics = [
+    { topic: 'none', partitions: [] },
+    { topic: 'a', partitions: [10, 1] },
+    { topic: 'a', partitions: [] },
+  ];
+  expect(await pagesOf(client, { topics }, 2)).toEqual(['a-0,a-1', 'a-2,a-10', 'none--1']);
+});
+
+test('DescribeReplicas can return only the partitions that reject writes', async () => {
+  const writeError = errorToProto(new BarnabasError('KAFKA_STORAGE_ERROR', 'full'));
+  serve('broker-1:7701', 1);
+  const full = adminForwarder({
+    memory: MemoryBudget.unlimited(new VirtualTime()),
+    source,
+    controller: {} as AdminController,
+    connector: network.connector,
+    replicas: {
+      brokerId: 2,
+      describe: (topics) =>
+        topics.flatMap((one) => one.partitions.map((p) => ({ ...replicaResult(2, one.topic, p), writeError }))),
+    },
+  });
+  network.serve('broker-2:7701', full);
+  expect(await pagesOf(serve('node:1'), { topics: [], unwritableOnly: true }, 1)).toEqual(['a-1', 'b-0']);
+});
+
+test('DescribeReplicas asks for pages, before it queries any leader, if the response cannot fit', async () => {
+  for (let index = 0; index < 7; index++) source.write(...topic(`${index}`.padEnd(249, 'x'), 10_000));
+  const client = serve('broker-1:7701', 1);
+  const error = { errorName: 'MESSAGE_TOO_LARGE', message: expect.stringContaining('page_size') };
+  await expect(client.describeReplicas({ topics: [] })).rejects.toMatchObject(error);
+  expect(requested).toEqual([]);
+  expect((await client.describeReplicas({ topics: [], pageSize: 3 })).results).toHaveLength(3);
 });

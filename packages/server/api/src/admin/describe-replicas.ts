@@ -5,14 +5,27 @@
  *
  * Errors per partition: UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, LEADER_NOT_AVAILABLE,
  * NOT_LEADER_OR_FOLLOWER (leadership just moved; retry), and any error from the call to the leader. The whole request
- * fails with INVALID_REQUEST (too many topics), or with BROKER_NOT_AVAILABLE until this node has metadata.
+ * fails with INVALID_REQUEST (too many topics), with MESSAGE_TOO_LARGE (too many partitions without pages), or
+ * with BROKER_NOT_AVAILABLE until this node has metadata.
  */
 import { InvariantError } from '@barnabas/common';
-import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  errorToProto,
+  mergePages,
+  pageSizeOf,
+  pageSizePerNode,
+  partitionPageKey,
+  takePage,
+  toBarnabasError,
+  v1,
+} from '@barnabas/protocol';
+import type { Page, TopicPartition } from '@barnabas/protocol';
 import type { CallContext, Connector } from '@barnabas/rpc';
 import { assertLoaded, NO_LEADER } from '@barnabas/metadata';
-import type { MetadataImage, MetadataSource, PartitionImage } from '@barnabas/metadata';
+import type { MetadataImage, MetadataSource, PartitionImage, TopicImage } from '@barnabas/metadata';
 import { callBroker, isForwarded } from '../forwarding.js';
+import { requireFit, topicsFrom } from '../metadata/topic-pages.js';
 import { missingTopic } from '../metadata/views.js';
 
 /** Describes the partitions that this broker leads. */
@@ -52,11 +65,112 @@ export async function describeReplicas(
       `A request can list at most ${MAX_TOPICS} topics. Leave the list empty for all topics.`,
     );
   }
-  const requested = partitionsOf(image, request.topics);
+  if (request.unwritableOnly === true) {
+    const { items, nextPageToken } = await describeUnwritable(options, request, context);
+    return { results: items, nextPageToken };
+  }
+  const { items, nextPageToken } = selectPage(image, request);
+  const requested = partitionsOf(image, items);
   const here = isForwarded(context) ? requested.known : requested.known.filter(({ state }) => isOwn(options, state));
   const elsewhere = isForwarded(context) ? [] : requested.known.filter(({ state }) => !isOwn(options, state));
   const responses = await Promise.all([describeLocally(options, here), ...queryLeaders(options, elsewhere, context)]);
-  return { results: [...requested.failed, ...responses.flat()].sort(byPartition) };
+  return { results: [...requested.failed, ...responses.flat()].sort(byPartition), nextPageToken };
+}
+
+/** The partitions of the requested page. An entry without partitions stands for all of its topic. */
+function selectPage(image: MetadataImage, request: v1.DescribeReplicasRequest): Page<v1.TopicPartitions> {
+  const isPaged = pageSizeOf(request) < Infinity;
+  if (!isPaged) requireAllFit(image, request.topics);
+  if (isPaged || request.pageToken !== undefined) {
+    const { items, nextPageToken } = takePage(sortedPartitions(image, request), request, partitionPageKey);
+    return { items: byTopic(items), nextPageToken };
+  }
+  const items = request.topics.length > 0 ? request.topics : Array.from(image.topics.values(), wholeTopic);
+  return { items, nextPageToken: undefined };
+}
+
+const wholeTopic = ({ name }: TopicImage): v1.TopicPartitions => ({ topic: name, partitions: [] });
+
+function requireAllFit(image: MetadataImage, topics: readonly v1.TopicPartitions[]): void {
+  const whole = new Set(
+    topics.flatMap(({ topic, partitions }) => (partitions.length > 0 ? [] : (image.topics.named(topic) ?? []))),
+  );
+  requireFit(
+    topics.length > 0 ? whole : image.topics.values(),
+    ({ replicas }, { name }) => 6 + name.length + 4 * replicas.length,
+  );
+}
+
+/** The requested partitions in order, from the topic of the page token on. An unknown topic has the partition -1. */
+function* sortedPartitions(
+  image: MetadataImage,
+  { topics, pageToken = '' }: v1.DescribeReplicasRequest,
+): Generator<TopicPartition, void, undefined> {
+  const [from = ''] = pageToken.split(' ');
+  if (topics.length === 0) {
+    for (const { name, partitions } of topicsFrom(image, from))
+      for (const partition of partitions.keys()) yield { topic: name, partition };
+    return;
+  }
+  const lists = new Map<string, (readonly number[])[]>();
+  for (const { topic, partitions } of topics) {
+    if (topic >= from) (lists.get(topic) ?? lists.set(topic, []).get(topic))?.push(partitions);
+  }
+  for (const topic of [...lists.keys()].sort()) {
+    const named = lists.get(topic) ?? [];
+    const all = named.some(({ length }) => length === 0) ? (image.topics.named(topic)?.partitions.keys() ?? [-1]) : [];
+    for (const partition of [...new Set([...all, ...named.flat()])].sort((one, other) => one - other))
+      yield { topic, partition };
+  }
+}
+
+/** Each broker checks the partitions that it leads, so only those with a problem cross the network. */
+async function describeUnwritable(
+  options: DescribeReplicasOptions,
+  request: v1.DescribeReplicasRequest,
+  context: CallContext,
+): Promise<Page<v1.DescribeReplicasResult>> {
+  if (request.topics.length > 0)
+    throw new BarnabasError(
+      'INVALID_REQUEST',
+      'unwritable_only applies to all topics. Leave the list of topics empty.',
+    );
+  const { source, connector, interBrokerListener, replicas } = options;
+  const { topics, brokers } = source.image;
+  const leaders = [...brokers.values()].filter(
+    ({ id }) => topics.index.ofBroker(id).leaders > 0 && (id === replicas?.brokerId || !isForwarded(context)),
+  );
+  const share = { ...request, pageSize: pageSizePerNode(request, leaders.length) };
+  const pages = leaders.map(async (broker): Promise<Page<v1.DescribeReplicasResult>> => {
+    if (broker.id === replicas?.brokerId) {
+      const led = [...topics.index.partitionsOn(broker.id)]
+        .filter(({ partition }) => partition.leader === broker.id)
+        .map(({ topic, number }) => ({ topic: topic.name, partition: number }));
+      return { items: (await replicas.describe(byTopic(led))).filter(isUnwritable), nextPageToken: undefined };
+    }
+    try {
+      const { results, nextPageToken } = await callBroker(
+        { connector, broker, interBrokerListener, context },
+        v1.AdminServiceDefinition,
+        (client, call) => client.describeReplicas(share, call),
+      );
+      // A broker of an earlier release describes all partitions.
+      const isLed = ({ topic, partition }: TopicPartition): boolean =>
+        topics.named(topic)?.partitions[partition]?.leader === broker.id;
+      return { items: results.filter((result) => isUnwritable(result) && isLed(result)), nextPageToken };
+    } catch (error) {
+      if (error instanceof InvariantError) throw error;
+      // A broker of an earlier release cannot describe a large cluster, which would hide its problems unnoticed.
+      if (toBarnabasError(error).errorName === 'MESSAGE_TOO_LARGE') throw error;
+      return { items: [], nextPageToken: undefined };
+    }
+  });
+  return mergePages(await Promise.all(pages), request, partitionPageKey);
+}
+
+function isUnwritable({ error, writeError }: v1.DescribeReplicasResult): boolean {
+  const { KAFKA_STORAGE_ERROR, LEADER_NOT_AVAILABLE } = v1.ErrorCode;
+  return error?.code === KAFKA_STORAGE_ERROR || error?.code === LEADER_NOT_AVAILABLE || writeError !== undefined;
 }
 
 interface RequestedPartition {
@@ -72,9 +186,7 @@ function partitionsOf(
 ): { readonly known: readonly RequestedPartition[]; readonly failed: readonly v1.DescribeReplicasResult[] } {
   const known = new Map<string, RequestedPartition>();
   const rejected: v1.DescribeReplicasResult[] = [];
-  const names =
-    topics.length > 0 ? topics : [...image.topics.values()].map(({ name }) => ({ topic: name, partitions: [] }));
-  for (const { topic, partitions } of names) {
+  for (const { topic, partitions } of topics) {
     const found = image.topics.named(topic);
     if (found === undefined) {
       const error = missingTopic(topic);
@@ -162,7 +274,7 @@ function completed(
   return [...results, ...missing.map((asked) => resultFromMetadata(asked, error))];
 }
 
-function byTopic(requested: readonly RequestedPartition[]): v1.TopicPartitions[] {
+function byTopic(requested: readonly TopicPartition[]): v1.TopicPartitions[] {
   const topics = new Map<string, number[]>();
   for (const { topic, partition } of requested) {
     const partitions = topics.get(topic);

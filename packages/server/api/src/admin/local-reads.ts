@@ -22,7 +22,7 @@ function reassignmentsOf(image: MetadataImage, selection: readonly v1.TopicParti
     selection.some(
       ({ topic, partitions }) => topic === name && (partitions.length === 0 || partitions.includes(number)),
     );
-  return [...image.topics.values()]
+  return [...image.topics.index.topicsWith('reassigning')]
     .sort((one, other) => (one.name < other.name ? -1 : 1))
     .flatMap(({ name: topic, partitions }) =>
       partitions.flatMap(({ replicas, addingReplicas, removingReplicas }, partition) => {

@@ -2,21 +2,33 @@
  * barnabas.v1.MetadataService for brokers and gateways. Requests are served from this node's metadata image. The
  * controller is contacted only to auto-create unknown topics.
  *
- *   GetMetadata      BROKER_NOT_AVAILABLE until this node has metadata; INVALID_REQUEST for too many names; per topic
+ *   GetMetadata      BROKER_NOT_AVAILABLE until this node has metadata; INVALID_REQUEST for too many names;
+ *                    MESSAGE_TOO_LARGE for more partitions than fit into a response; per topic
  *                    UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, and auto-creation errors
  *                    (LEADER_NOT_AVAILABLE: created, but not yet propagated to this node)
  *   WatchMetadata    see metadata-watch.ts
  *   DescribeCluster  BROKER_NOT_AVAILABLE
  */
+import { TopicSummarizer } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
-import { BarnabasError, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto, takePage, toBarnabasError, v1 } from '@barnabas/protocol';
+import type { AuthorizedList } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import type { ControllerClient, ControllerDirectory } from '@barnabas/metadata/follower';
-import type { MetadataPublisher, MetadataSource } from '@barnabas/metadata';
+import type { MetadataImage, MetadataPublisher, MetadataSource, TopicImage } from '@barnabas/metadata';
 import { assertLoaded, historyOf, topicNameProblem } from '@barnabas/metadata';
 import { MetadataWatches } from './metadata-watch.js';
-import { allBrokers, allTopics, controllerMessages, missingTopic, topicError, topicMessage } from './views.js';
+import { minPartitionBytes, requireFit, topicsFrom } from './topic-pages.js';
+import {
+  allBrokers,
+  controllerMessages,
+  listedTopic,
+  missingTopic,
+  topicError,
+  topicHeader,
+  topicMessage,
+} from './views.js';
 
 export interface MetadataServiceOptions {
   /** The image that this node follows. */
@@ -39,6 +51,8 @@ export interface MetadataService {
 
 /** Maximum topic names per request. A client that needs more requests all topics. */
 const MAX_NAMES = 10_000;
+/** This many partitions of a summary count as one item of a page. */
+const SUMMARIZED_PER_ITEM = 20;
 /** Maximum wait for a new topic to propagate to this node. */
 const APPEARANCE_TIMEOUT_MS = 5_000;
 
@@ -75,7 +89,7 @@ export function createMetadataService(options: MetadataServiceOptions): Metadata
 
 async function getMetadata(
   options: MetadataServiceOptions,
-  request: v1.GetMetadataRequest,
+  request: AuthorizedList<v1.GetMetadataRequest>,
   listener: string,
 ): Promise<v1.GetMetadataResponse> {
   const { source } = options;
@@ -88,20 +102,37 @@ async function getMetadata(
       ? await autoCreate(options, unknown)
       : new Map<string, BarnabasError>();
   const { image } = source;
-  const describe = (name: string): v1.Topic => {
+  const brokers = allBrokers(image, listener);
+  const isList = !request.brokersOnly && names.length === 0;
+  const page = isList ? pageOfTopics(image, request) : undefined;
+  const summarizer = request.summaries === true ? new TopicSummarizer(brokers) : undefined;
+  if (summarizer === undefined)
+    requireFit(page?.items ?? names.flatMap((name) => image.topics.named(name) ?? []), minPartitionBytes);
+  const describe = (topic: TopicImage): v1.Topic =>
+    summarizer === undefined
+      ? (isList ? listedTopic : topicMessage)(image, topic)
+      : { ...topicHeader(image, topic), summary: summarizer.summarize(topic.partitions) };
+  const describeNamed = (name: string): v1.Topic => {
     const topic = image.topics.named(name);
-    return topic === undefined
-      ? topicError(name, rejections.get(name) ?? missingTopic(name))
-      : topicMessage(image, topic);
+    return topic === undefined ? topicError(name, rejections.get(name) ?? missingTopic(name)) : describe(topic);
   };
+  const topics = page?.items.map(describe) ?? names.map(describeNamed);
   return {
     clusterId: image.clusterId,
     controllerId: source.controllerId,
-    brokers: allBrokers(image, listener),
-    topics: request.brokersOnly ? [] : names.length === 0 ? allTopics(image) : names.map(describe),
+    brokers,
+    topics,
     metadataOffset: image.offset,
     timeMs: options.clock?.now(),
+    nextPageToken: page?.nextPageToken,
+    brokerShares: summarizer && { brokers: summarizer.shares },
   };
+}
+
+function pageOfTopics(image: MetadataImage, request: AuthorizedList<v1.GetMetadataRequest>) {
+  const sizeOf = ({ partitions: { length } }: TopicImage): number =>
+    request.summaries === true ? 1 + Math.floor(length / SUMMARIZED_PER_ITEM) : length;
+  return takePage(topicsFrom(image, request.pageToken, request.isVisible), request, ({ name }) => name, sizeOf);
 }
 
 /** Creates the topics and waits for them to appear in the image. Returns an error for each one that does not. */

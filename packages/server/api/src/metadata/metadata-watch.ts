@@ -4,13 +4,15 @@
  * A slow watcher costs no memory. Nothing is queued while its transport is full. Once the transport drains, the watcher
  * gets the complete latest state (`full`) instead of the changes that it missed.
  *
- * Errors: BROKER_NOT_AVAILABLE until this node has metadata and after it stops, INVALID_REQUEST for too many names.
+ * Errors: BROKER_NOT_AVAILABLE until this node has metadata and after it stops, INVALID_REQUEST for too many names,
+ * MESSAGE_TOO_LARGE if the state does not fit into a message.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { ResponseStream } from '@barnabas/rpc';
 import type { ImageChanges, MetadataImage, MetadataPublisher, MetadataSource, TopicImage } from '@barnabas/metadata';
-import { allBrokers, allTopics, brokerMessage, topicMessage } from './views.js';
+import { minPartitionBytes, requireFit, topicsFrom } from './topic-pages.js';
+import { allBrokers, brokerMessage, listedTopic, topicMessage } from './views.js';
 
 /** The state of one watch stream. */
 interface Watcher {
@@ -40,6 +42,7 @@ export class MetadataWatches implements MetadataPublisher {
   add(names: readonly string[], stream: ResponseStream<v1.WatchMetadataResponse>, listener = ''): void {
     if (this.#isStopped) throw stopping();
     const watched = names.length === 0 ? undefined : new Set(names);
+    if (watched === undefined) requireFit(this.source.image.topics.values(), minPartitionBytes);
     const watcher: Watcher = {
       stream,
       names: watched,
@@ -86,8 +89,8 @@ export class MetadataWatches implements MetadataPublisher {
   #sendFull(watcher: Watcher): void {
     const { image } = this.source;
     const { names, listener } = watcher;
-    const topics =
-      names === undefined ? allTopics(image) : namedTopics(image, names).map((topic) => topicMessage(image, topic));
+    const watched = names === undefined ? [...topicsFrom(image)] : namedTopics(image, names);
+    const topics = watched.map((topic) => (names === undefined ? listedTopic : topicMessage)(image, topic));
     const removedTopics = [...(names ?? [])].filter((name) => image.topics.named(name) === undefined);
     const brokers = allBrokers(image, listener);
     watcher.hasMissedChanges = false;

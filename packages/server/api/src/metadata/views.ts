@@ -1,4 +1,4 @@
-/** Converts metadata images to MetadataService messages. Each version of a topic is converted only once. */
+/** Converts metadata images to MetadataService messages. */
 import type { QuorumVoter } from '@barnabas/common/config';
 import { BarnabasError, errorToProto } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -14,40 +14,40 @@ import {
 import type { BrokerImage, MetadataImage, TopicImage } from '@barnabas/metadata';
 
 const converted = new WeakMap<TopicImage, v1.Topic>();
+const NONE: never[] = [];
 
 /** The growth of a topic is recorded together with its partitions, so it can be cached with them. */
 export function topicMessage(image: MetadataImage, topic: TopicImage): v1.Topic {
   const known = converted.get(topic);
   if (known !== undefined) return known;
-  const message: v1.Topic = {
-    name: topic.name,
-    topicId: topic.id,
-    internal: isInternalTopic(topic.name),
-    partitions: topic.partitions.map((state, partition) => ({
-      partition,
-      leader: state.leader,
-      leaderEpoch: state.leaderEpoch,
-      replicas: [...state.replicas],
-      isr: [...state.isr],
-      eligibleLeaderReplicas: [...state.eligibleLeaderReplicas],
-      addingReplicas: [...state.addingReplicas],
-      removingReplicas: [...state.removingReplicas],
-      partitionEpoch: state.partitionEpoch,
-      lostReplicas: lostReplicaMessages(state.lostReplicas?.filter(isDamagedReplica)),
-      ...(topic.mirror && { lineage: lineageMessage(topic, state) }),
-    })),
-    error: undefined,
-    lastGrowth: lastGrowth(image, topic.id),
-  };
+  const message = listedTopic(image, topic);
   converted.set(topic, message);
   return message;
 }
 
-/** Returns all topics, sorted by name. */
-export function allTopics(image: MetadataImage): v1.Topic[] {
-  const topics = [...image.topics.values()];
-  topics.sort((one, other) => (one.name < other.name ? -1 : 1));
-  return topics.map((topic) => topicMessage(image, topic));
+/** Like `topicMessage`, but not cached: the messages of all topics are several times as large as the image. */
+export function listedTopic(image: MetadataImage, topic: TopicImage): v1.Topic {
+  // The message shares the image's lists. It is only encoded.
+  const partitions = topic.partitions.map((state, partition) => ({
+    partition,
+    leader: state.leader,
+    leaderEpoch: state.leaderEpoch,
+    replicas: state.replicas as number[],
+    isr: state.isr as number[],
+    eligibleLeaderReplicas: state.eligibleLeaderReplicas as number[],
+    addingReplicas: state.addingReplicas as number[],
+    removingReplicas: state.removingReplicas as number[],
+    partitionEpoch: state.partitionEpoch,
+    lostReplicas: state.lostReplicas ? lostReplicaMessages(state.lostReplicas.filter(isDamagedReplica)) : NONE,
+    ...(topic.mirror && { lineage: lineageMessage(topic, state) }),
+  }));
+  return { ...topicHeader(image, topic), partitions };
+}
+
+/** Describes a topic without its partitions. */
+export function topicHeader(image: MetadataImage, { name, id }: TopicImage): v1.Topic {
+  const internal = isInternalTopic(name);
+  return { name, topicId: id, internal, partitions: [], error: undefined, lastGrowth: lastGrowth(image, id) };
 }
 
 /** Returns the entry for a topic that cannot be described. */

@@ -1,5 +1,6 @@
 /** Suggests the topic that the user may have meant when a topic does not exist. */
 import type { BarnabasClient } from '@barnabas/client';
+import { listTopicSummaries } from '@barnabas/client/internals';
 import { meantName } from '@barnabas/common/config';
 import { CliError, hasCode } from '../terminal/errors.js';
 
@@ -10,10 +11,7 @@ export async function withTopicSuggestion(client: BarnabasClient, error: unknown
   if (!hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION')) return error;
   const [, topic] = /^topic "?([\w.-]+)"? does not exist/i.exec((error as Error).message) ?? [];
   if (topic === undefined) return error;
-  const topics = await client
-    .admin()
-    .listTopics({ timeoutMs: LOOKUP_TIMEOUT_MS })
-    .catch(() => []);
+  const topics = await listTopicSummaries(client.admin(), { timeoutMs: LOOKUP_TIMEOUT_MS }).catch(() => []);
   const suggestion = meantName(
     topic,
     topics.map(({ name }) => name),

@@ -3,7 +3,7 @@
  * change can apply to one topic, or to a broker default that affects all topics that do not override the key.
  */
 import type { Admin, AlterConfigOp, ConfigEntry, ConfigResource } from '@barnabas/client';
-import { totalRecords } from '@barnabas/client/internals';
+import { listTopicSummaries, totalRecords } from '@barnabas/client/internals';
 import { messageOf } from '@barnabas/common/values';
 import { count, formatBytes } from '@barnabas/common/quantities';
 import type { CommandContext } from '../context/command-context.js';
@@ -58,7 +58,7 @@ async function lossesOf(admin: Admin, { resource, ops }: ConfigChange, nowMs: nu
   const relevant = ops.flatMap((op) => KEYS.filter((key) => prefix + key === op.key).map((key) => ({ ...op, key })));
   if (relevant.length === 0) return [];
   try {
-    const topics = resource.type === 'topic' ? [resource] : await admin.listTopics();
+    const topics = resource.type === 'topic' ? [resource] : await listTopicSummaries(admin);
     if (topics.length === 0) return [];
     const resources = topics.map(({ name }) => ({ type: 'topic' as const, name }));
     const described = await admin.describeConfigs(resources, { keys: KEYS });

@@ -4,14 +4,15 @@
  * The call fails with INVALID_REQUEST for an unknown state. The groups of an unavailable shard are omitted, and the
  * reason is added to `errors`: COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE or NOT_COORDINATOR.
  */
-import type { ErrorMessage, v1 } from '@barnabas/protocol';
+import { groupPageSize, takePage } from '@barnabas/protocol';
+import type { AuthorizedList, ErrorMessage, v1 } from '@barnabas/protocol';
 import type { ListedGroup } from '../core/index.js';
 import type { GroupCoordinator, RunningShard } from '../group-coordinator.js';
 import { errorOf } from '../../coordinator/request-outcome.js';
 import { stateFromProto, stateToProto } from './group-states.js';
 
 export async function listGroups(
-  request: v1.ListGroupsRequest,
+  request: AuthorizedList<v1.ListGroupsRequest>,
   coordinator: GroupCoordinator,
 ): Promise<v1.ListGroupsResponse> {
   const states = new Set(request.states.map(stateFromProto));
@@ -25,9 +26,11 @@ export async function listGroups(
       return [];
     }
   };
-  const listed = (await Promise.all(coordinator.runners().map(listShard))).flat();
+  const all = (await Promise.all(coordinator.runners().map(listShard))).flat();
+  const listed = all.filter(({ groupId }) => request.isVisible?.(groupId) ?? true);
   listed.sort((one, other) => (one.groupId < other.groupId ? -1 : 1));
-  const groups = listed.map(({ groupId, state, members, protocolType, isNotReady }) => ({
+  const { items, nextPageToken } = takePage(listed, request, ({ groupId }) => groupId, groupPageSize);
+  const groups = items.map(({ groupId, state, members, protocolType, isNotReady }) => ({
     groupId,
     members,
     protocolType,
@@ -35,5 +38,5 @@ export async function listGroups(
     state: stateToProto(state),
     coordinatorId: coordinator.nodeId,
   }));
-  return { groups, errors };
+  return { groups, errors, nextPageToken };
 }

@@ -1,5 +1,6 @@
 /** `barnabas brokers list`. `cluster describe` prints the same table. */
-import type { Admin, BrokerDescription, ClusterDescription, TopicDescription } from '@barnabas/client';
+import type { Admin, BrokerDescription, ClusterDescription } from '@barnabas/client';
+import { summarizeTopics } from '@barnabas/client/internals';
 import type { Action } from '../../context/command-context.js';
 import type { TableParts } from '../../terminal/table.js';
 
@@ -22,25 +23,12 @@ interface ClusterSnapshot {
 }
 
 export async function fetchSnapshot(admin: Admin): Promise<ClusterSnapshot> {
-  const [cluster, topics] = await Promise.all([admin.describeCluster(), admin.listTopics({ internal: true })]);
-  return { cluster, brokers: counted(cluster.brokers, topics) };
-}
-
-function counted(brokers: readonly BrokerDescription[], topics: readonly TopicDescription[]): readonly CountedBroker[] {
-  const leaders = new Map<number, number>();
-  const replicas = new Map<number, number>();
-  const add = (counts: Map<number, number>, id: number) => void counts.set(id, (counts.get(id) ?? 0) + 1);
-  for (const { partitions } of topics) {
-    for (const partition of partitions) {
-      add(leaders, partition.leader);
-      for (const id of partition.replicas) add(replicas, id);
-    }
-  }
-  return brokers.map((broker) => ({
-    ...broker,
-    leaders: leaders.get(broker.id) ?? 0,
-    replicas: replicas.get(broker.id) ?? 0,
-  }));
+  const [cluster, { shares }] = await Promise.all([admin.describeCluster(), summarizeTopics(admin)]);
+  const brokers = cluster.brokers.map((broker) => {
+    const { leaders = 0, replicas = 0 } = shares.get(broker.id) ?? {};
+    return { ...broker, leaders, replicas };
+  });
+  return { cluster, brokers };
 }
 
 export function brokerTable(brokers: readonly CountedBroker[]): TableParts {

@@ -1,14 +1,14 @@
 /** `barnabas cluster health`: reports the overall health of the cluster, and sets the exit status accordingly. */
-import { clusterFacts, diagnose, healthStatusOf } from '@barnabas/client/health';
+import { diagnose, healthStatusOf, summaryFacts } from '@barnabas/client/health';
 import { count } from '@barnabas/common/quantities';
 import type { Action } from '../../context/command-context.js';
 import { EXIT_FAILED, EXIT_OK } from '../../terminal/errors.js';
 
 export const clusterHealth: Action<object> = async (context) => {
-  const facts = await context.withClient((client) => clusterFacts(client.admin()));
+  const facts = await context.withClient((client) => summaryFacts(client.admin()));
   const findings = diagnose(facts);
   const verdict = healthStatusOf(findings);
-  const partitions = facts.topics.reduce((sum, topic) => sum + topic.partitions.length, 0);
+  const partitions = facts.summaries.reduce((sum, topic) => sum + topic.partitionCount, 0);
   if (context.json) {
     const { clusterId, brokers, quorum } = facts;
     const counts = { brokers: brokers.length, controllers: quorum?.voters.length ?? null, partitions };

@@ -1,7 +1,7 @@
 /** `barnabas completion SHELL`, and the handler for the completion requests that shells make while the user types. */
 import type { BarnabasClient } from '@barnabas/client';
 import type { Command } from 'commander';
-import { listUserTopics } from '@barnabas/client/internals';
+import { listTopicSummaries, withoutSupportTopics } from '@barnabas/client/internals';
 import type { Action, CommandContext } from '../../context/command-context.js';
 import { complete } from './complete.js';
 import type { CompletionSource } from './complete.js';
@@ -63,7 +63,8 @@ async function fetchNames(
 ): Promise<readonly string[]> {
   const admin = client.admin();
   const options = { timeoutMs: LOOKUP_TIMEOUT_MS };
-  if (wanted === 'topics') return (await listUserTopics(admin, options)).map(({ name }) => name);
+  if (wanted === 'topics')
+    return (await withoutSupportTopics(admin, await listTopicSummaries(admin, options))).map(({ name }) => name);
   if (wanted === 'groups') return (await admin.listGroups(options)).map(({ groupId }) => groupId);
   if (wanted === 'services') return (await admin.calls(options).listServices()).map(({ name }) => name);
   if (wanted === 'subscriptions') return (await admin.calls(options).listSubscriptions()).map(({ name }) => name);

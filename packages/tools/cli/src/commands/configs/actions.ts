@@ -2,7 +2,6 @@
 import type { AlterConfigOp, ClientQuota, ClientQuotaFilter, ConfigEntry, ConfigResource } from '@barnabas/client';
 import { parseProperties } from '@barnabas/common/config';
 import { quotaPath } from '@barnabas/protocol';
-import { listUserTopics } from '@barnabas/client/internals';
 import { humanValue } from '@barnabas/common/text';
 import type { Action, CommandContext } from '../../context/command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK, UsageError, hasCode } from '../../terminal/errors.js';
@@ -13,6 +12,7 @@ import { noteRetention } from '../../retention/retention-description.js';
 import { entityOf, quotaEntityOf, missingEntityNameError } from './config-entity.js';
 import type { EntityFlags } from './config-entity.js';
 import { alterGroup, describeGroup } from './group-configs.js';
+import { chosenSummaries } from '../../connection/resolve-topics.js';
 
 interface DescribeFlags extends EntityFlags {
   readonly all?: boolean;
@@ -76,7 +76,7 @@ async function describeEach(
     const admin = client.admin();
     const { keys } = shown;
     if (type === 'topics') {
-      const topics = await (context.json || shown.all ? admin.listTopics({ internal: true }) : listUserTopics(admin));
+      const topics = await chosenSummaries(admin, [], context.json || shown.all);
       return topics.length === 0
         ? []
         : admin.describeConfigs(

@@ -1,7 +1,7 @@
 /**
  * `barnabas doctor`: checks the cluster, its configuration, connectivity and the local machine, and reports problems.
  */
-import { clusterFacts, diagnose, healthStatusOf } from '@barnabas/client/health';
+import { diagnose, healthStatusOf, summaryFacts } from '@barnabas/client/health';
 import type { ClusterFacts, Finding } from '@barnabas/client/health';
 import { formatBytes } from '@barnabas/common/quantities';
 import type { Action, CommandContext } from '../../context/command-context.js';
@@ -104,7 +104,7 @@ async function servingAddresses(context: CommandContext): Promise<readonly strin
 /** A failure to query the cluster is returned as a finding. An interruption is not. */
 async function factsOf(context: CommandContext): Promise<ClusterFacts | Error> {
   try {
-    return await context.withClient((client) => clusterFacts(client.admin()));
+    return await context.withClient((client) => summaryFacts(client.admin()));
   } catch (error) {
     if (context.terminal.interrupted.aborted || !(error instanceof Error)) throw error;
     return error instanceof CliError ? new Error(error.message.split(': ')[0]) : error;

@@ -1,13 +1,14 @@
 /** Finds cluster settings that work but cannot tolerate a failure, for `barnabas doctor`. Pure. */
-import { about } from '@barnabas/client/health';
+import { about, summariesOf } from '@barnabas/client/health';
 import type { ClusterFacts, Finding } from '@barnabas/client/health';
 import { count } from '@barnabas/common/quantities';
 
-export function checkConfiguration({ brokers, quorum, topics, minIsr }: ClusterFacts): readonly Finding[] {
-  const sizes = topics.map(({ name, partitions }) => ({
+export function checkConfiguration(facts: ClusterFacts): readonly Finding[] {
+  const { brokers, quorum, minIsr } = facts;
+  const sizes = summariesOf(facts).map(({ name, minReplicationFactor }) => ({
     name,
     requiredIsr: minIsr.get(name) ?? 1,
-    replicas: Math.min(...partitions.map(({ replicas, addingReplicas }) => replicas.length - addingReplicas.length)),
+    replicas: minReplicationFactor,
   }));
   const named = (isWrong: (size: { readonly requiredIsr: number; readonly replicas: number }) => boolean) =>
     sizes.filter(isWrong).map(({ name }) => name);

@@ -5,6 +5,7 @@
  */
 import { whenPartitionKnown } from '@barnabas/client';
 import type { BarnabasClient } from '@barnabas/client';
+import { listTopicSummaries } from '@barnabas/client/internals';
 import { meantName } from '@barnabas/common/config';
 import { count } from '@barnabas/common/quantities';
 import { hasCode } from '../../terminal/errors.js';
@@ -45,7 +46,7 @@ export class TargetTopic {
       },
       (error: unknown) => !hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION'),
     );
-    const others = exists ? [] : await admin.listTopics().catch(() => []);
+    const others = exists ? [] : await listTopicSummaries(admin).catch(() => []);
     const { view } = this.client.router;
     const { partitions } = await view.ensureTopic(this.name, { timeoutMs, allowAutoTopicCreation: true });
     this.partitions = partitions.length;

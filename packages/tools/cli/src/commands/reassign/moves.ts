@@ -4,6 +4,7 @@
  */
 import { PartialFailureError } from '@barnabas/client';
 import type { Admin, OngoingReassignment, ReplicaLogDir, TopicDescription } from '@barnabas/client';
+import { listTopicSummaries } from '@barnabas/client/internals';
 import { formatPartition } from '@barnabas/common';
 import { isSameList } from '@barnabas/common/values';
 import type { PartitionReplicas } from '@barnabas/metadata/placement';
@@ -12,6 +13,7 @@ import { CliError, hasCode } from '../../terminal/errors.js';
 import { ANY_DIRECTORY } from './plan-file.js';
 import { throttlesFor, withoutThrottles } from './throttles.js';
 import type { Move } from './throttles.js';
+import { describeListed } from '../../connection/resolve-topics.js';
 
 export interface StartMovesOptions {
   /** The maximum bytes per second that each broker may copy. */
@@ -145,7 +147,8 @@ async function currentPlaces(
   plan: readonly PartitionReplicas[],
 ): Promise<ReadonlyMap<string, Placement>> {
   const names = new Set(plan.map(({ topic }) => topic));
-  const topics = (await admin.listTopics({ internal: true })).filter(({ name }) => names.has(name));
+  const listed = (await listTopicSummaries(admin, { internal: true })).filter(({ name }) => names.has(name));
+  const topics = await describeListed(admin, listed);
   return new Map(topics.flatMap(placesOf).map((item) => [formatPartition(item), item]));
 }
 

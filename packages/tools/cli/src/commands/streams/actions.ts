@@ -3,7 +3,7 @@
  * committed offsets identify its input topics, and the names of its internal topics start with that id.
  */
 import type { Admin, TopicPartition } from '@barnabas/client';
-import { countRecordsFrom } from '@barnabas/client/internals';
+import { countRecordsFrom, listTopicSummaries } from '@barnabas/client/internals';
 import { count } from '@barnabas/common/quantities';
 import type { Action } from '../../context/command-context.js';
 import { CliError, UsageError, hasCode } from '../../terminal/errors.js';
@@ -24,7 +24,7 @@ function internalKind(applicationId: string, topic: string): 'repartition' | 'ch
 }
 
 async function internalTopics(admin: Admin, applicationId: string) {
-  return (await admin.listTopics()).flatMap(({ name }) => {
+  return (await listTopicSummaries(admin)).flatMap(({ name }) => {
     const kind = internalKind(applicationId, name);
     return kind === undefined ? [] : [{ name, kind }];
   });

@@ -6,7 +6,7 @@ import type { Action } from '../../context/command-context.js';
 import { CliError, UsageError, hasCode } from '../../terminal/errors.js';
 import { requireConfirmation } from '../../context/confirm.js';
 import type { ConfirmFlags } from '../../context/confirm.js';
-import { chosenTopics } from '../../connection/resolve-topics.js';
+import { chosenSummaries } from '../../connection/resolve-topics.js';
 import { confirmRecordLoss } from '../../retention/retention-loss.js';
 import { noteRetention } from '../../retention/retention-description.js';
 
@@ -55,11 +55,11 @@ interface ListFlags {
 }
 
 export const listTopics: Action<ListFlags> = async (context, names, { internal = false }) => {
-  const topics = await context.withClient((client) => chosenTopics(client.admin(), names, internal));
-  const summaries = topics.map(({ name, topicId, partitions }) => ({
+  const topics = await context.withClient((client) => chosenSummaries(client.admin(), names, internal));
+  const summaries = topics.map(({ name, topicId, partitionCount, replicationFactor }) => ({
     name,
-    partitions: partitions.length,
-    replicationFactor: partitions[0]?.replicas.length ?? 0,
+    partitions: partitionCount,
+    replicationFactor,
     topicId,
   }));
   if (context.json) context.output.json(summaries);

@@ -3,13 +3,14 @@
  * does not respond, its partitions are shown without offsets and lag.
  */
 import { isUnderReplicated, requiredIsrOf } from '@barnabas/common';
-import { listOfflinePartitions } from '@barnabas/client';
 import type { Admin, PartitionDescription, PartitionReplicas, TopicDescription } from '@barnabas/client';
-import { minIsrOf } from '@barnabas/client/health';
+import { minIsrOf, underMinIsrOf } from '@barnabas/client/health';
+import { listTopicSummaries, listUnwritablePartitions } from '@barnabas/client/internals';
+import type { TopicSummary } from '@barnabas/client/internals';
 import { count } from '@barnabas/common/quantities';
-import type { Action } from '../../context/command-context.js';
+import type { Action, CommandContext } from '../../context/command-context.js';
 import { CliError, UsageError, hasCode } from '../../terminal/errors.js';
-import { chosenTopics } from '../../connection/resolve-topics.js';
+import { chosenSummaries, describeInBatches } from '../../connection/resolve-topics.js';
 
 interface DescribeFlags {
   readonly topicId?: string;
@@ -23,37 +24,29 @@ interface DescribeFlags {
 type TopicView = Awaited<ReturnType<typeof withReplicas>> & { readonly configs?: Readonly<Record<string, string>> };
 
 export const describeTopics: Action<DescribeFlags> = async (context, names, flags) => {
-  let belowMinIsr = 0;
-  const described = await context.withClient(async (client): Promise<readonly TopicView[]> => {
+  const collected: TopicView[] = [];
+  let printed = 0;
+  await context.withClient(async (client) => {
     const admin = client.admin();
     // Health filters include internal topics, because groups stall without theirs.
-    const selectedTopics = await namedTopics(admin, names, flags);
-    const topics = await selectTopics(admin, selectedTopics, flags);
-    if (flags.unavailable === true && flags.underMinIsr !== true && !context.json) {
-      const underMinIsr = (await selectTopics(admin, selectedTopics, { underMinIsr: true })).flatMap(
-        ({ partitions }) => partitions,
-      );
-      belowMinIsr = underMinIsr.filter(({ leader }) => leader >= 0).length;
+    const listed = await namedTopics(admin, names, flags);
+    const offline = flags.unavailable === true ? await offlineNames(admin) : new Set<string>();
+    const needsHint = flags.unavailable === true && flags.underMinIsr !== true && !context.json;
+    const belowMinIsr = needsHint ? await countUnderMinIsr(admin, listed) : 0;
+    if (belowMinIsr > 0) {
+      const which = `${count(belowMinIsr, 'partition')} with fewer in-sync replicas than min.insync.replicas`;
+      context.note(`${which}: writes with acks=all are rejected; see "barnabas topics describe --under-min-isr"`);
     }
-    if (flags.withOverrides !== true) return Promise.all(topics.map((topic) => withReplicas(admin, topic)));
-    const configs = await configOverrides(admin, topics);
-    const displayed = topics.filter(({ name }) => configs.has(name));
-    return Promise.all(
-      displayed.map(async (topic) => ({
-        ...(await withReplicas(admin, topic)),
-        configs: configs.get(topic.name) ?? {},
-      })),
-    );
+    const candidates = listed.filter((topic) => mayMatch(topic, flags));
+    for await (const batch of describeInBatches(admin, candidates)) {
+      for (const topic of await viewsOf(admin, await selectTopics(admin, batch, flags, offline), flags)) {
+        if (context.json) collected.push(topic);
+        else printTopic(context, topic, printed++ === 0);
+      }
+    }
   });
-  if (context.json) {
-    context.output.json(described);
-    return undefined;
-  }
-  if (belowMinIsr > 0) {
-    const which = `${count(belowMinIsr, 'partition')} with fewer in-sync replicas than min.insync.replicas`;
-    context.note(`${which}: writes with acks=all are rejected; see "barnabas topics describe --under-min-isr"`);
-  }
-  if (described.length === 0)
+  if (context.json) context.output.json(collected);
+  else if (printed === 0)
     context.note(
       hasFilter(flags)
         ? `no partition is ${filterText(flags)}`
@@ -61,22 +54,39 @@ export const describeTopics: Action<DescribeFlags> = async (context, names, flag
           ? 'no topic has configuration overrides'
           : 'no topics found',
     );
-  described.forEach((topic, index) => {
-    if (index > 0) context.output.line('');
-    const configs = Object.entries(topic.configs ?? {}).map(([key, value]) => `, ${key}=${value}`);
-    const partitions = count(topic.partitions.length, 'partition');
-    context.output.line(`${topic.name}: ${partitions}, topic id ${topic.topicId}${configs.join('')}`);
-    const head = ['partition', 'leader', 'epoch', 'replicas', 'isr', 'elr', 'lag', 'begin', 'end'];
-    context.output.table(head, topic.partitions.map(rowOf));
-    for (const partition of topic.partitions) {
-      const losses = lossesOf(topic.name, partition);
-      for (const line of losses) context.note(line);
-      if (losses.length === 0 && partition.offline !== undefined)
-        context.note(`partition ${partition.partition} is offline: ${partition.offline}`);
-    }
-  });
   return undefined;
 };
+
+async function viewsOf(
+  admin: Admin,
+  topics: readonly TopicDescription[],
+  flags: DescribeFlags,
+): Promise<readonly TopicView[]> {
+  if (flags.withOverrides !== true) return Promise.all(topics.map((topic) => withReplicas(admin, topic)));
+  const configs = await configOverrides(admin, topics);
+  const displayed = topics.filter(({ name }) => configs.has(name));
+  return Promise.all(
+    displayed.map(async (topic) => ({
+      ...(await withReplicas(admin, topic)),
+      configs: configs.get(topic.name) ?? {},
+    })),
+  );
+}
+
+function printTopic(context: CommandContext, topic: TopicView, isFirst: boolean): void {
+  if (!isFirst) context.output.line('');
+  const configs = Object.entries(topic.configs ?? {}).map(([key, value]) => `, ${key}=${value}`);
+  const partitions = count(topic.partitions.length, 'partition');
+  context.output.line(`${topic.name}: ${partitions}, topic id ${topic.topicId}${configs.join('')}`);
+  const head = ['partition', 'leader', 'epoch', 'replicas', 'isr', 'elr', 'lag', 'begin', 'end'];
+  context.output.table(head, topic.partitions.map(rowOf));
+  for (const partition of topic.partitions) {
+    const losses = lossesOf(topic.name, partition);
+    for (const line of losses) context.note(line);
+    if (losses.length === 0 && partition.offline !== undefined)
+      context.note(`partition ${partition.partition} is offline: ${partition.offline}`);
+  }
+}
 
 // ---- selecting partitions
 
@@ -84,17 +94,29 @@ async function namedTopics(
   admin: Admin,
   names: readonly string[],
   flags: DescribeFlags,
-): Promise<readonly TopicDescription[]> {
+): Promise<readonly TopicSummary[]> {
   const { topicId } = flags;
-  if (topicId === undefined) return chosenTopics(admin, names, hasFilter(flags));
+  if (topicId === undefined) return chosenSummaries(admin, names, hasFilter(flags));
   if (names.length > 0) throw new UsageError('Specify either a topic name or --topic-id, not both');
-  const matches = (await admin.listTopics({ internal: true })).filter((topic) => topic.topicId === topicId);
+  const matches = (await listTopicSummaries(admin, { internal: true })).filter((topic) => topic.topicId === topicId);
   if (matches.length > 0) return matches;
   throw new CliError(`No topic has the id ${topicId}. It may have been deleted.`, undefined, 'UNKNOWN_TOPIC_ID');
 }
 
 function hasFilter({ underReplicated, unavailable, underMinIsr, atMinIsr }: DescribeFlags): boolean {
   return [underReplicated, unavailable, underMinIsr, atMinIsr].includes(true);
+}
+
+/** False if the topic's summary shows that no partition matches the filters. */
+function mayMatch({ leaderless, underReplicated }: TopicSummary, flags: DescribeFlags): boolean {
+  const needsPartitions = !hasFilter(flags) || flags.unavailable === true || flags.atMinIsr === true;
+  return needsPartitions || leaderless.length + underReplicated.length > 0;
+}
+
+async function countUnderMinIsr(admin: Admin, topics: readonly TopicSummary[]): Promise<number> {
+  const affected = topics.filter(({ underReplicated }) => underReplicated.length > 0);
+  const minIsr = await minIsrOf(admin, affected);
+  return affected.reduce((sum, topic) => sum + underMinIsrOf(topic, minIsr).length, 0);
 }
 
 function filterText({ underReplicated, unavailable, underMinIsr, atMinIsr }: DescribeFlags): string {
@@ -112,10 +134,10 @@ async function selectTopics(
   admin: Admin,
   topics: readonly TopicDescription[],
   flags: DescribeFlags,
+  offline: ReadonlySet<string>,
 ): Promise<readonly TopicDescription[]> {
   if (!hasFilter(flags) || topics.length === 0) return topics;
   const minimum = flags.underMinIsr === true || flags.atMinIsr === true ? await minIsrOf(admin, topics) : undefined;
-  const offline = flags.unavailable === true ? await offlineNames(admin) : new Set<string>();
   const isChosen = (topic: TopicDescription, partition: PartitionDescription) => {
     const minIsr = requiredIsrOf(minimum?.get(topic.name) ?? Number.NaN, partition);
     return (
@@ -133,7 +155,7 @@ async function selectTopics(
 
 /** Partitions that their leaders report as offline. */
 async function offlineNames(admin: Admin): Promise<ReadonlySet<string>> {
-  const offline = await listOfflinePartitions(admin, { timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
+  const offline = await listUnwritablePartitions(admin, { timeoutMs: LEADERS_TIMEOUT_MS }).catch(() => []);
   return new Set(offline.map(({ topic, partition }) => `${topic}-${partition}`));
 }
 

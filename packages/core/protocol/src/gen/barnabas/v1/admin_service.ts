@@ -640,12 +640,27 @@ export interface LostOffsets {
 export interface DescribeReplicasRequest {
   /** The partitions to describe; empty means all. */
   topics: TopicPartitions[];
+  /** Requests one page, of at most this many partitions (10,000 at most). Absent or 0 for the whole list. */
+  pageSize?:
+    | number
+    | undefined;
+  /** The `next_page_token` of the previous page. Absent for the first page. */
+  pageToken?:
+    | string
+    | undefined;
+  /**
+   * Return only the partitions whose leader reports that they reject writes. Partitions without a leader, and those of
+   * a leader that does not respond, are omitted. `topics` must be empty. Earlier releases ignore it.
+   */
+  unwritableOnly?: boolean | undefined;
 }
 
 /** The replication progress of each partition. */
 export interface DescribeReplicasResponse {
   /** Sorted by topic and partition. */
   results: DescribeReplicasResult[];
+  /** Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list. */
+  nextPageToken?: string | undefined;
 }
 
 /** The replicas of a partition. */
@@ -4623,13 +4638,22 @@ export const LostOffsets = {
 };
 
 function createBaseDescribeReplicasRequest(): DescribeReplicasRequest {
-  return { topics: [] };
+  return { topics: [], pageSize: undefined, pageToken: undefined, unwritableOnly: undefined };
 }
 
 export const DescribeReplicasRequest = {
   encode(message: DescribeReplicasRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     for (const v of message.topics) {
       TopicPartitions.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.pageSize !== undefined) {
+      writer.uint32(16).int32(message.pageSize);
+    }
+    if (message.pageToken !== undefined) {
+      writer.uint32(26).string(message.pageToken);
+    }
+    if (message.unwritableOnly !== undefined) {
+      writer.uint32(32).bool(message.unwritableOnly);
     }
     return writer;
   },
@@ -4648,6 +4672,27 @@ export const DescribeReplicasRequest = {
 
           message.topics.push(TopicPartitions.decode(reader, reader.uint32()));
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.pageSize = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.pageToken = reader.string();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.unwritableOnly = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4663,18 +4708,24 @@ export const DescribeReplicasRequest = {
   fromPartial(object: DeepPartial<DescribeReplicasRequest>): DescribeReplicasRequest {
     const message = createBaseDescribeReplicasRequest();
     message.topics = object.topics?.map((e) => TopicPartitions.fromPartial(e)) || [];
+    message.pageSize = object.pageSize ?? undefined;
+    message.pageToken = object.pageToken ?? undefined;
+    message.unwritableOnly = object.unwritableOnly ?? undefined;
     return message;
   },
 };
 
 function createBaseDescribeReplicasResponse(): DescribeReplicasResponse {
-  return { results: [] };
+  return { results: [], nextPageToken: undefined };
 }
 
 export const DescribeReplicasResponse = {
   encode(message: DescribeReplicasResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     for (const v of message.results) {
       DescribeReplicasResult.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.nextPageToken !== undefined) {
+      writer.uint32(18).string(message.nextPageToken);
     }
     return writer;
   },
@@ -4693,6 +4744,13 @@ export const DescribeReplicasResponse = {
 
           message.results.push(DescribeReplicasResult.decode(reader, reader.uint32()));
           continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.nextPageToken = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4708,6 +4766,7 @@ export const DescribeReplicasResponse = {
   fromPartial(object: DeepPartial<DescribeReplicasResponse>): DescribeReplicasResponse {
     const message = createBaseDescribeReplicasResponse();
     message.results = object.results?.map((e) => DescribeReplicasResult.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? undefined;
     return message;
   },
 };

@@ -803,6 +803,12 @@ export interface DeleteOffsetsResponse {
 export interface ListGroupsRequest {
   /** Filter by state; empty means all. */
   states: GroupState[];
+  /** Requests one page, of at most this many groups (10,000 at most). Absent or 0 for the whole list. */
+  pageSize?:
+    | number
+    | undefined;
+  /** The `next_page_token` of the previous page. Absent for the first page. */
+  pageToken?: string | undefined;
 }
 
 /** The matching groups. */
@@ -811,6 +817,8 @@ export interface ListGroupsResponse {
   groups: ListedGroup[];
   /** Errors from coordinators that did not respond. Their groups are missing from the list. */
   errors: Error[];
+  /** Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list. */
+  nextPageToken?: string | undefined;
 }
 
 /** A group in a list. */
@@ -4472,7 +4480,7 @@ export const DeleteOffsetsResponse = {
 };
 
 function createBaseListGroupsRequest(): ListGroupsRequest {
-  return { states: [] };
+  return { states: [], pageSize: undefined, pageToken: undefined };
 }
 
 export const ListGroupsRequest = {
@@ -4482,6 +4490,12 @@ export const ListGroupsRequest = {
       writer.int32(v);
     }
     writer.ldelim();
+    if (message.pageSize !== undefined) {
+      writer.uint32(16).int32(message.pageSize);
+    }
+    if (message.pageToken !== undefined) {
+      writer.uint32(26).string(message.pageToken);
+    }
     return writer;
   },
 
@@ -4509,6 +4523,20 @@ export const ListGroupsRequest = {
           }
 
           break;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.pageSize = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.pageToken = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4524,12 +4552,14 @@ export const ListGroupsRequest = {
   fromPartial(object: DeepPartial<ListGroupsRequest>): ListGroupsRequest {
     const message = createBaseListGroupsRequest();
     message.states = object.states?.map((e) => e) || [];
+    message.pageSize = object.pageSize ?? undefined;
+    message.pageToken = object.pageToken ?? undefined;
     return message;
   },
 };
 
 function createBaseListGroupsResponse(): ListGroupsResponse {
-  return { groups: [], errors: [] };
+  return { groups: [], errors: [], nextPageToken: undefined };
 }
 
 export const ListGroupsResponse = {
@@ -4539,6 +4569,9 @@ export const ListGroupsResponse = {
     }
     for (const v of message.errors) {
       Error.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.nextPageToken !== undefined) {
+      writer.uint32(26).string(message.nextPageToken);
     }
     return writer;
   },
@@ -4564,6 +4597,13 @@ export const ListGroupsResponse = {
 
           message.errors.push(Error.decode(reader, reader.uint32()));
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.nextPageToken = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4580,6 +4620,7 @@ export const ListGroupsResponse = {
     const message = createBaseListGroupsResponse();
     message.groups = object.groups?.map((e) => ListedGroup.fromPartial(e)) || [];
     message.errors = object.errors?.map((e) => Error.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? undefined;
     return message;
   },
 };

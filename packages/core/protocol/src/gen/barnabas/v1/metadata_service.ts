@@ -47,7 +47,31 @@ export interface Topic {
    * The last time that partitions were added to the topic, or to the topic that it mirrors or was restored from. Absent
    * if no such change is recorded, and from earlier releases.
    */
-  lastGrowth?: PartitionGrowth | undefined;
+  lastGrowth?:
+    | PartitionGrowth
+    | undefined;
+  /** Set instead of `partitions` if the request asks for summaries. */
+  summary?: TopicSummary | undefined;
+}
+
+/** The size of a topic, and the numbers of its partitions that have a problem. */
+export interface TopicSummary {
+  /** Number of partitions. */
+  partitionCount: number;
+  /** Number of replicas of partition 0. */
+  replicationFactor: number;
+  /** The lowest replication factor of any partition, without the replicas that reassignments are adding. */
+  minReplicationFactor: number;
+  /** The partitions without a leader. */
+  leaderless: number[];
+  /** The partitions that have a leader, and fewer in-sync replicas than their replication factor. */
+  underReplicated: number[];
+  /** The number of in-sync replicas of each partition in `under_replicated`. */
+  isrSizes: number[];
+  /** The partitions with several replicas that are all on one machine, although the cluster has other machines. */
+  onOneMachine: number[];
+  /** Number of partitions whose leader is not the preferred one. */
+  notPreferredCount: number;
 }
 
 /** An addition of partitions to a topic, which moves keys to other partitions. */
@@ -150,6 +174,20 @@ export interface GetMetadataRequest {
   allowAutoTopicCreation: boolean;
   /** Omit topics from the response. */
   brokersOnly: boolean;
+  /**
+   * Requests one page of all topics, with at most this many partitions (10,000 at most), but at least one topic. A
+   * summary counts as one partition, plus one for every 20 that it covers. Absent or 0 for the whole list. Ignored if
+   * `topics` is not empty.
+   */
+  pageSize?:
+    | number
+    | undefined;
+  /** The `next_page_token` of the previous page. Absent for the first page. */
+  pageToken?:
+    | string
+    | undefined;
+  /** Describe each topic by its `summary` instead of its `partitions`. Earlier releases ignore it. */
+  summaries?: boolean | undefined;
 }
 
 /** The brokers and the requested topics. */
@@ -168,7 +206,33 @@ export interface GetMetadataResponse {
    * The node's clock at the time of the response, in milliseconds since the Unix epoch, for clients whose own clock may
    * be wrong. Absent from older servers.
    */
-  timeMs?: number | undefined;
+  timeMs?:
+    | number
+    | undefined;
+  /** Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list. */
+  nextPageToken?:
+    | string
+    | undefined;
+  /** With `summaries`: each broker's share of the partitions of the topics in this response. */
+  brokerShares?: BrokerShares | undefined;
+}
+
+/** The partitions of some topics, counted by broker. */
+export interface BrokerShares {
+  /** One entry for each registered broker. */
+  brokers: BrokerShare[];
+}
+
+/** A broker's share of some partitions. */
+export interface BrokerShare {
+  /** Broker id. */
+  brokerId: number;
+  /** Number of partitions that it leads. */
+  leaders: number;
+  /** Number of replicas that it hosts. */
+  replicas: number;
+  /** Number of those replicas that are not in sync. */
+  outOfSync: number;
 }
 
 /** Starts watching metadata. */
@@ -382,7 +446,15 @@ export const Broker = {
 };
 
 function createBaseTopic(): Topic {
-  return { name: "", topicId: "", internal: false, partitions: [], error: undefined, lastGrowth: undefined };
+  return {
+    name: "",
+    topicId: "",
+    internal: false,
+    partitions: [],
+    error: undefined,
+    lastGrowth: undefined,
+    summary: undefined,
+  };
 }
 
 export const Topic = {
@@ -404,6 +476,9 @@ export const Topic = {
     }
     if (message.lastGrowth !== undefined) {
       PartitionGrowth.encode(message.lastGrowth, writer.uint32(50).fork()).ldelim();
+    }
+    if (message.summary !== undefined) {
+      TopicSummary.encode(message.summary, writer.uint32(58).fork()).ldelim();
     }
     return writer;
   },
@@ -457,6 +532,13 @@ export const Topic = {
 
           message.lastGrowth = PartitionGrowth.decode(reader, reader.uint32());
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.summary = TopicSummary.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -479,6 +561,188 @@ export const Topic = {
     message.lastGrowth = (object.lastGrowth !== undefined && object.lastGrowth !== null)
       ? PartitionGrowth.fromPartial(object.lastGrowth)
       : undefined;
+    message.summary = (object.summary !== undefined && object.summary !== null)
+      ? TopicSummary.fromPartial(object.summary)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseTopicSummary(): TopicSummary {
+  return {
+    partitionCount: 0,
+    replicationFactor: 0,
+    minReplicationFactor: 0,
+    leaderless: [],
+    underReplicated: [],
+    isrSizes: [],
+    onOneMachine: [],
+    notPreferredCount: 0,
+  };
+}
+
+export const TopicSummary = {
+  encode(message: TopicSummary, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.partitionCount !== 0) {
+      writer.uint32(8).int32(message.partitionCount);
+    }
+    if (message.replicationFactor !== 0) {
+      writer.uint32(16).int32(message.replicationFactor);
+    }
+    if (message.minReplicationFactor !== 0) {
+      writer.uint32(24).int32(message.minReplicationFactor);
+    }
+    writer.uint32(34).fork();
+    for (const v of message.leaderless) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    writer.uint32(42).fork();
+    for (const v of message.underReplicated) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    writer.uint32(50).fork();
+    for (const v of message.isrSizes) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    writer.uint32(58).fork();
+    for (const v of message.onOneMachine) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    if (message.notPreferredCount !== 0) {
+      writer.uint32(64).int32(message.notPreferredCount);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): TopicSummary {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseTopicSummary();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.partitionCount = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.replicationFactor = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.minReplicationFactor = reader.int32();
+          continue;
+        case 4:
+          if (tag === 32) {
+            message.leaderless.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 34) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.leaderless.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 5:
+          if (tag === 40) {
+            message.underReplicated.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 42) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.underReplicated.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 6:
+          if (tag === 48) {
+            message.isrSizes.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 50) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.isrSizes.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 7:
+          if (tag === 56) {
+            message.onOneMachine.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 58) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.onOneMachine.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 8:
+          if (tag !== 64) {
+            break;
+          }
+
+          message.notPreferredCount = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<TopicSummary>): TopicSummary {
+    return TopicSummary.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TopicSummary>): TopicSummary {
+    const message = createBaseTopicSummary();
+    message.partitionCount = object.partitionCount ?? 0;
+    message.replicationFactor = object.replicationFactor ?? 0;
+    message.minReplicationFactor = object.minReplicationFactor ?? 0;
+    message.leaderless = object.leaderless?.map((e) => e) || [];
+    message.underReplicated = object.underReplicated?.map((e) => e) || [];
+    message.isrSizes = object.isrSizes?.map((e) => e) || [];
+    message.onOneMachine = object.onOneMachine?.map((e) => e) || [];
+    message.notPreferredCount = object.notPreferredCount ?? 0;
     return message;
   },
 };
@@ -1003,7 +1267,14 @@ export const LostReplica = {
 };
 
 function createBaseGetMetadataRequest(): GetMetadataRequest {
-  return { topics: [], allowAutoTopicCreation: false, brokersOnly: false };
+  return {
+    topics: [],
+    allowAutoTopicCreation: false,
+    brokersOnly: false,
+    pageSize: undefined,
+    pageToken: undefined,
+    summaries: undefined,
+  };
 }
 
 export const GetMetadataRequest = {
@@ -1016,6 +1287,15 @@ export const GetMetadataRequest = {
     }
     if (message.brokersOnly !== false) {
       writer.uint32(24).bool(message.brokersOnly);
+    }
+    if (message.pageSize !== undefined) {
+      writer.uint32(32).int32(message.pageSize);
+    }
+    if (message.pageToken !== undefined) {
+      writer.uint32(42).string(message.pageToken);
+    }
+    if (message.summaries !== undefined) {
+      writer.uint32(48).bool(message.summaries);
     }
     return writer;
   },
@@ -1048,6 +1328,27 @@ export const GetMetadataRequest = {
 
           message.brokersOnly = reader.bool();
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.pageSize = reader.int32();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.pageToken = reader.string();
+          continue;
+        case 6:
+          if (tag !== 48) {
+            break;
+          }
+
+          message.summaries = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1065,12 +1366,24 @@ export const GetMetadataRequest = {
     message.topics = object.topics?.map((e) => e) || [];
     message.allowAutoTopicCreation = object.allowAutoTopicCreation ?? false;
     message.brokersOnly = object.brokersOnly ?? false;
+    message.pageSize = object.pageSize ?? undefined;
+    message.pageToken = object.pageToken ?? undefined;
+    message.summaries = object.summaries ?? undefined;
     return message;
   },
 };
 
 function createBaseGetMetadataResponse(): GetMetadataResponse {
-  return { clusterId: "", controllerId: 0, brokers: [], topics: [], metadataOffset: 0, timeMs: undefined };
+  return {
+    clusterId: "",
+    controllerId: 0,
+    brokers: [],
+    topics: [],
+    metadataOffset: 0,
+    timeMs: undefined,
+    nextPageToken: undefined,
+    brokerShares: undefined,
+  };
 }
 
 export const GetMetadataResponse = {
@@ -1092,6 +1405,12 @@ export const GetMetadataResponse = {
     }
     if (message.timeMs !== undefined) {
       writer.uint32(48).int64(message.timeMs);
+    }
+    if (message.nextPageToken !== undefined) {
+      writer.uint32(58).string(message.nextPageToken);
+    }
+    if (message.brokerShares !== undefined) {
+      BrokerShares.encode(message.brokerShares, writer.uint32(66).fork()).ldelim();
     }
     return writer;
   },
@@ -1145,6 +1464,20 @@ export const GetMetadataResponse = {
 
           message.timeMs = longToNumber(reader.int64() as Long);
           continue;
+        case 7:
+          if (tag !== 58) {
+            break;
+          }
+
+          message.nextPageToken = reader.string();
+          continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.brokerShares = BrokerShares.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1165,6 +1498,133 @@ export const GetMetadataResponse = {
     message.topics = object.topics?.map((e) => Topic.fromPartial(e)) || [];
     message.metadataOffset = object.metadataOffset ?? 0;
     message.timeMs = object.timeMs ?? undefined;
+    message.nextPageToken = object.nextPageToken ?? undefined;
+    message.brokerShares = (object.brokerShares !== undefined && object.brokerShares !== null)
+      ? BrokerShares.fromPartial(object.brokerShares)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseBrokerShares(): BrokerShares {
+  return { brokers: [] };
+}
+
+export const BrokerShares = {
+  encode(message: BrokerShares, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.brokers) {
+      BrokerShare.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): BrokerShares {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseBrokerShares();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.brokers.push(BrokerShare.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<BrokerShares>): BrokerShares {
+    return BrokerShares.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BrokerShares>): BrokerShares {
+    const message = createBaseBrokerShares();
+    message.brokers = object.brokers?.map((e) => BrokerShare.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseBrokerShare(): BrokerShare {
+  return { brokerId: 0, leaders: 0, replicas: 0, outOfSync: 0 };
+}
+
+export const BrokerShare = {
+  encode(message: BrokerShare, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.brokerId !== 0) {
+      writer.uint32(8).int32(message.brokerId);
+    }
+    if (message.leaders !== 0) {
+      writer.uint32(16).int32(message.leaders);
+    }
+    if (message.replicas !== 0) {
+      writer.uint32(24).int32(message.replicas);
+    }
+    if (message.outOfSync !== 0) {
+      writer.uint32(32).int32(message.outOfSync);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): BrokerShare {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseBrokerShare();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.brokerId = reader.int32();
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.leaders = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.replicas = reader.int32();
+          continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.outOfSync = reader.int32();
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<BrokerShare>): BrokerShare {
+    return BrokerShare.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BrokerShare>): BrokerShare {
+    const message = createBaseBrokerShare();
+    message.brokerId = object.brokerId ?? 0;
+    message.leaders = object.leaders ?? 0;
+    message.replicas = object.replicas ?? 0;
+    message.outOfSync = object.outOfSync ?? 0;
     return message;
   },
 };
