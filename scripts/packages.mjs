@@ -52,7 +52,9 @@ function stateOf(folder) {
     const { size, mtimeMs } = fs.statSync(file);
     return `${file} ${size} ${mtimeMs}`;
   });
-  return lines.sort().join('\n');
+  // On Windows the installation stays writable, so the cache of compiled code appears.
+  const isCompared = (line) => process.platform !== 'win32' || !line.startsWith(path.join(folder, 'node_modules'));
+  return lines.filter(isCompared).sort().join('\n');
 }
 
 const PROGRAM = `

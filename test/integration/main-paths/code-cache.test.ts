@@ -56,6 +56,46 @@ test('programs share a cache, which survives a copy of the files and follows a f
   expect(load('packages/a.js')).toEqual(['moved', 1]);
 });
 
+test('a module that a plugin has imported, but not run yet, is complete when the program requires it', () => {
+  write('packages/library.js', `exports.name = 'library';`);
+  write('packages/host.js', `globalThis.useLibrary = () => require('./library.js').name;`);
+  write('first.mjs', 'console.log(useLibrary());');
+  write('plugin.mjs', `import './first.mjs'; import './packages/library.js';`);
+  const program = `const [file, root] = process.argv.slice(1);
+    new (require(file).ModuleLoader)(root, root + '/cache/plugin').load(root + '/packages/host.js');
+    import(require('node:url').pathToFileURL(root + '/plugin.mjs'));`;
+  expect(node(program, distOf('process/module-loader.js'), root)).toBe('library\n');
+});
+
+test('no user writes to a read-only installation, not even root', () => {
+  write('read-only/main.js', '');
+  const installation = path.join(root, 'read-only');
+  const program = `const [file, root] = process.argv.slice(1);
+    const loader = new (require(file).ModuleLoader)(root, root + '/cache/modules');
+    loader.load(root + '/main.js');
+    loader.save();`;
+  fs.chmodSync(installation, 0o555);
+  try {
+    node(program, distOf('process/module-loader.js'), installation);
+  } finally {
+    fs.chmodSync(installation, 0o755);
+  }
+  expect(fs.readdirSync(installation)).toEqual(['main.js']);
+});
+
+test('the name of the cache depends on V8’s flags, and not on the processor', () => {
+  const program = `const [file, processor, flag] = process.argv.slice(1), fs = require('node:fs'), v8 = require('node:v8');
+    v8.cachedDataVersionTag = () => Number(processor);
+    if (flag) v8.setFlagsFromString('--' + flag);
+    const { loadProgram } = require(file);
+    fs.openSync = (name) => { console.log(name); process.exit(); };
+    loadProgram('command', file);`;
+  const nameWith = (...args: string[]): string => node(program, distOf('process/program.js'), ...args);
+  const name = nameWith('1');
+  expect(nameWith('2')).toBe(name);
+  expect(nameWith('1', 'no-allocation-site-pretenuring')).not.toBe(name);
+});
+
 test('a preloaded library sees every module that the program requires', () => {
   write(
     'node_modules/agent/index.js',

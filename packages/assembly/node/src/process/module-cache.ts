@@ -4,7 +4,7 @@
  *
  *   length of the index (uint32), the index (JSON), then the description (JSON), source and bytecode of each module
  */
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { DISPOSABLE, removePath } from '@barnabas/common/file-removal';
@@ -83,7 +83,10 @@ export class ModuleCache {
 
   /** Adds modules, replaces the file atomically and closes it. `collect` is called only if the directory is writable. */
   async replace(collect: () => ReadonlyMap<string, CachedModule>): Promise<void> {
-    const draft = `${this.file}.${process.pid}.draft`;
+    // The operating system would let root write anyway.
+    if ((fs.statSync(this.root).mode & fs.constants.S_IWUSR) === 0) throw new Error(`${this.root} is read-only`);
+    // Containers that share an installation may have the same process id.
+    const draft = `${this.file}.${randomUUID()}.draft`;
     fs.mkdirSync(path.dirname(this.file), { recursive: true });
     fs.writeFileSync(draft, '', { mode: 0o644 });
     try {

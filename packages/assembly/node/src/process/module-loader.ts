@@ -30,6 +30,7 @@ export class ModuleLoader {
   readonly #v8Tag = cachedDataVersionTag();
   /** The modules whose entries in the cache are missing or outdated. */
   readonly #changed = new Map<string, CompiledModule>();
+  readonly #loading = new Set<string>();
   #saved: Promise<void> | undefined;
 
   /** `root` is the installation's directory. */
@@ -43,7 +44,8 @@ export class ModuleLoader {
   /** Like `require` with an absolute file name. */
   load(file: string): unknown {
     const loaded = require.cache[file];
-    if (loaded !== undefined) return loaded.exports;
+    // An ES module's imports are registered before they run, and only Node.js can complete them.
+    if (loaded !== undefined) return loaded.loaded || this.#loading.has(file) ? loaded.exports : require(file);
     const compiled = this.#saved === undefined ? this.#compile(file) : undefined;
     if (compiled === undefined) return require(file);
     const created = new Module(file);
@@ -51,12 +53,15 @@ export class ModuleLoader {
     require.cache[file] = created;
     const load = this.#requireIn(file, compiled.imports);
     const importOwn = async (id: string): Promise<unknown> => load(id);
+    this.#loading.add(file);
     try {
       const run = compiled.script.runInThisContext() as (...args: unknown[]) => void;
       run.call(created.exports, created.exports, load, created, file, created.path, importOwn, importExternal);
     } catch (error) {
       delete require.cache[file];
       throw error;
+    } finally {
+      this.#loading.delete(file);
     }
     created.loaded = true;
     return created.exports;
