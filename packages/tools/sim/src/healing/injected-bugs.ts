@@ -1,5 +1,6 @@
-/** Injected bugs of self-healing: each replaces one of its rules, or falsifies the problems that it reports. */
+/** Injected bugs of self-healing: each replaces one of its rules, or falsifies the problems that it reports. Also those of placement. */
 import type { HealingRules } from '@barnabas/controller/core';
+import { groupBrokers } from '@barnabas/metadata/placement';
 import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 
 function healingBug(name: string, description: string, check: string, faulty: Partial<HealingRules>): ClusterBug {
@@ -46,4 +47,46 @@ export const HEALING_BUGS: readonly ClusterBug[] = [
   reportingBug('stale-healing-problem', 'a problem is still reported after its repair', 'health-false', [
     'A broker is gone.',
   ]),
+];
+
+/** Replaces the controller's choice for a new topic. `racks` lists the serving brokers of each rack. */
+function placementBug(
+  name: string,
+  description: string,
+  check: string,
+  place: (racks: readonly (readonly number[])[], partition: number) => number[],
+): ClusterBug {
+  return {
+    name,
+    description,
+    caughtBy: [check],
+    controller: ({ topics }) => {
+      const create = topics.createTopics.bind(topics);
+      topics.createTopics = (image, request, sources) => {
+        const serving = [...image.brokers.values()].filter((broker) => !broker.fenced && !broker.inControlledShutdown);
+        const racks = [...groupBrokers(serving, ({ rack }) => rack).values()].map((rack) => rack.map(({ id }) => id));
+        const placed = request.topics.map(({ partitions = 1, ...topic }) => ({
+          ...topic,
+          replicationFactor: undefined,
+          assignments: Array.from({ length: partitions }, (_, partition) => ({ replicas: place(racks, partition) })),
+        }));
+        return create(image, { ...request, topics: placed }, sources);
+      };
+    },
+  };
+}
+
+export const PLACEMENT_BUGS: readonly ClusterBug[] = [
+  placementBug('place-in-one-rack', 'the replicas of a new partition share a rack', 'placement-racks', ([rack = []]) =>
+    rack.slice(0, 3),
+  ),
+  placementBug(
+    'place-anywhere',
+    'new partitions span the racks, but ignore the broker sets',
+    'placement-peers',
+    (racks, partition) =>
+      racks.flatMap(
+        (rack, index) => rack[(partition + index * Math.floor(partition / rack.length)) % rack.length] ?? [],
+      ),
+  ),
 ];

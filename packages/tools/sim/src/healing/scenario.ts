@@ -15,7 +15,7 @@ import { HealthChecks } from './health-checks.js';
 import { BrokerEvents } from './broker-events.js';
 import { DELAY_MS, planHealing, planLargeCluster, TOPIC } from './plan.js';
 import { PlacementChecks } from './placement-checks.js';
-import { HEALING_BUGS } from './injected-bugs.js';
+import { HEALING_BUGS, PLACEMENT_BUGS } from './injected-bugs.js';
 
 export const healingScenario: Scenario = {
   name: 'healing',
@@ -38,7 +38,7 @@ export const largeScenario: Scenario = {
   name: 'large',
   events: 60_000,
   isSlow: true,
-  bugs: [],
+  bugs: PLACEMENT_BUGS,
   minCounts: { 'moves: gone': 40, 'moves: fill': 40, 'placements checked': 20 },
   run: (options: RunOptions) => run('large', options, () => new LargeRun(options)),
 };
@@ -51,7 +51,7 @@ class HealingRun implements ScenarioRun {
   #hasConverged = false;
 
   constructor(options: RunOptions, planOf = planHealing) {
-    const bug = HEALING_BUGS.find(({ name }) => name === options.bug) ?? NO_CLUSTER_BUG;
+    const bug = [...HEALING_BUGS, ...PLACEMENT_BUGS].find(({ name }) => name === options.bug) ?? NO_CLUSTER_BUG;
     this.#run = new ClusterRun(options, bug, planOf);
     this.sim = this.#run.sim;
     this.#checks = new HealingChecks(this.sim);

@@ -25,16 +25,18 @@ export function testScenario(scenario: Scenario): void {
 
   const run = (options: RunOptions) => runner.run({ scenario: scenario.name, options });
 
-  it('the simulation produces the same trace for the same seed, and a different one for another seed', async () => {
-    const [first, second, other] = [
-      await run({ seed: 1, events }),
-      await run({ seed: 1, events }),
-      await run({ seed: 2, events }),
-    ];
-    expect([first.failure?.stack, other.failure?.stack]).toEqual([undefined, undefined]);
-    expect([second.hash, second.events]).toEqual([first.hash, first.events]);
-    expect(other.hash).not.toBe(first.hash);
-  });
+  // A slow scenario is a larger size of another one, whose test covers this.
+  if (scenario.isSlow !== true)
+    it('the simulation produces the same trace for the same seed, and a different one for another seed', async () => {
+      const [first, second, other] = [
+        await run({ seed: 1, events }),
+        await run({ seed: 1, events }),
+        await run({ seed: 2, events }),
+      ];
+      expect([first.failure?.stack, other.failure?.stack]).toEqual([undefined, undefined]);
+      expect([second.hash, second.events]).toEqual([first.hash, first.events]);
+      expect(other.hash).not.toBe(first.hash);
+    });
 
   it('every recorded seed and directed scenario belongs to an injected bug that exists', () => {
     const names = scenario.bugs.map(({ name }) => name);
