@@ -125,7 +125,8 @@ if (restarted !== undefined) fail(`Changing only the chart version restarts ${re
 
 const stale = [];
 for (const [file, mode] of Object.entries(manifestModes)) {
-  const result = template('barnabas', '--no-hooks', '--set', `mode=${mode}`);
+  // kubectl rejects trafficDistribution on the oldest supported Kubernetes.
+  const result = template('barnabas', '--no-hooks', '--set', `mode=${mode},gateway.service.trafficDistribution=`);
   if (result.status !== 0) fail(result.stderr);
   // Helm 4 keeps the blank lines at the end of a document, which Helm 3 removes.
   const documents = result.stdout.replace(/\n+(?=\n---\n)/g, '');

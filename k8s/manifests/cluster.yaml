@@ -340,7 +340,6 @@ metadata:
     app.kubernetes.io/component: gateway
 spec:
   type: ClusterIP
-  trafficDistribution: PreferClose
   selector:
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
