@@ -1,5 +1,8 @@
 /** Three zones with a broker each. Gateways read from the replica in their zone, and a metric counts what crosses zones. */
 import { randomBytes } from 'node:crypto';
+import { BarnabasClient } from '@barnabas/client';
+import { FetchSession } from '@barnabas/client/internals';
+import type { FetchedData } from '@barnabas/client/internals';
 import type { RunningNode } from '@barnabas/node';
 import { v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
@@ -81,6 +84,20 @@ test.each([
     });
     await waitFor('Consume to read all records', () => received === 2 * RECORDS);
     await expectCrossings(withTwoReaders);
+
+    // Mirrors and backups fetch in this way.
+    const client = new BarnabasClient({ bootstrap: address, route: 'bootstrap' });
+    const limits = { maxBytes: 1e6, minBytes: 1, maxWaitMs: 0, isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED };
+    const session = new FetchSession(client.router, { ...limits, windowBytes: 4e6, leaderOnly: true });
+    cleanups.push(
+      () => client.close(),
+      () => session.close(),
+    );
+    await client.router.view.ensureTopic('orders', { timeoutMs: 10_000, allowAutoTopicCreation: false });
+    const listener = { onData: (data: FetchedData) => data.release(), onError: () => {} };
+    for (let partition = 0; partition < 6; partition++)
+      session.subscribe({ topic: 'orders', partition }, { offset: 0 }, listener);
+    await expectCrossings(withTwoReaders + 2 / 3);
   },
   60_000,
 );

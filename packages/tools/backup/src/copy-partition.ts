@@ -27,6 +27,7 @@ const FETCH = {
   minBytes: 1,
   maxWaitMs: 0,
   isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED,
+  leaderOnly: true,
 };
 
 export interface PartitionCopy {

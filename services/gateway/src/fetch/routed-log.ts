@@ -1,5 +1,6 @@
 /**
- * The gateway's implementation of LogService reads: every partition in the cluster is read from its leader.
+ * The gateway's implementation of LogService reads: it serves every partition in the cluster, from its leader or a
+ * replica in the gateway's rack.
  *
  * Offset lookups go to all partition leaders in parallel and are retried after transient failures. See
  * handlers/leader-requests.ts for their errors.

@@ -12,6 +12,7 @@ import type { Timer } from '@barnabas/common';
 import type { BarnabasError, v1 } from '@barnabas/protocol';
 import { backoffMs } from '../cluster/backoff.js';
 import type { ClusterRouter, LeaderEndpoint } from '../cluster/cluster-router.js';
+import type { PartitionMetadata } from '../cluster/cluster-view.js';
 import { isUnreachable } from '../cluster/node-pool.js';
 import { CreditWindow } from './credit-window.js';
 import { LeaderFetchStream } from './leader-fetch-stream.js';
@@ -179,8 +180,9 @@ export class FetchSession {
     }
     const { preferredReplica } = fetcher;
     const preferredId = preferredReplica.forLeaderEpoch(leader.leaderEpoch, nowMs);
-    // Read from the leader until the replica is reachable.
-    const replica = preferredId === undefined ? undefined : this.#router.replica(leader, preferredId);
+    // Read from the leader while the replica is unreachable, or is out of sync and would silently withhold records.
+    const isUsable = preferredId !== undefined && !isOutOfSync(topic?.partitions[fetcher.partition], preferredId);
+    const replica = isUsable ? this.#router.replica(leader, preferredId) : undefined;
     const endpoint = replica ?? leader;
     if (fetcher.isAt(endpoint.address) && nowMs < preferredReplica.recheckAtMs) {
       this.#wakeAt(preferredReplica.recheckAtMs);
@@ -354,4 +356,8 @@ export class FetchSession {
   #now(): number {
     return this.#router.environment.clock.monotonic();
   }
+}
+
+function isOutOfSync(partition: PartitionMetadata | undefined, brokerId: number): boolean {
+  return partition?.replicas.includes(brokerId) === true && !partition.isr.includes(brokerId);
 }

@@ -35,6 +35,19 @@ test('a consumer fetches from the preferred read replica that the leader returns
   expect([requested[0], requested.at(-1)]).toEqual(['1 here', '2 here']);
 });
 
+test('a consumer reads from the leader while its read replica is out of the ISR', async () => {
+  const [, requested] = await begin();
+  const { cluster } = harness;
+  const expectAfterIsr = async (isr: readonly number[], fetch: string): Promise<void> => {
+    cluster.replicas.set(cluster.partition('t', 0), [1, 2], isr);
+    harness.client.router.view.requestRefresh();
+    await harness.pass(1_000);
+    expect(requested.at(-1)).toBe(fetch);
+  };
+  await expectAfterIsr([1], '1 ');
+  await expectAfterIsr([1, 2], '2 here');
+});
+
 test.each<ErrorName>(['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR'])(
   'a consumer falls back to the leader when the read replica returns %s, and retries the replica later',
   async (error) => {

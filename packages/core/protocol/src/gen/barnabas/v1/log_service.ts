@@ -365,7 +365,14 @@ export interface FetchSubscribe {
    * Removes the other records from the batches, as compaction does. An older node ignores this field, so check
    * `filtered` in every response that has batches. Absent: all records.
    */
-  filter?: RecordFilter | undefined;
+  filter?:
+    | RecordFilter
+    | undefined;
+  /**
+   * Makes a gateway read from the leader instead of a replica in its rack. Set it to compare the data with the leader's
+   * offsets, because replicas compact independently and a follower's high watermark trails. Brokers ignore it.
+   */
+  leaderOnly?: boolean | undefined;
 }
 
 /** Ends a subscription. */
@@ -1910,6 +1917,7 @@ function createBaseFetchSubscribe(): FetchSubscribe {
     rack: undefined,
     topicId: undefined,
     filter: undefined,
+    leaderOnly: undefined,
   };
 }
 
@@ -1953,6 +1961,9 @@ export const FetchSubscribe = {
     }
     if (message.filter !== undefined) {
       RecordFilter.encode(message.filter, writer.uint32(106).fork()).ldelim();
+    }
+    if (message.leaderOnly !== undefined) {
+      writer.uint32(112).bool(message.leaderOnly);
     }
     return writer;
   },
@@ -2055,6 +2066,13 @@ export const FetchSubscribe = {
 
           message.filter = RecordFilter.decode(reader, reader.uint32());
           continue;
+        case 14:
+          if (tag !== 112) {
+            break;
+          }
+
+          message.leaderOnly = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2084,6 +2102,7 @@ export const FetchSubscribe = {
     message.filter = (object.filter !== undefined && object.filter !== null)
       ? RecordFilter.fromPartial(object.filter)
       : undefined;
+    message.leaderOnly = object.leaderOnly ?? undefined;
     return message;
   },
 };
