@@ -37,6 +37,8 @@ import type {
 import { readJournal } from './journal-content.js';
 import { findLosses } from './journal-losses.js';
 import { encodeJournalRecord } from './journal-records.js';
+import { SparseValueFiles } from '../3-value-files/sparse-value-files.js';
+import { sharedIdOf } from '../../files/value-file-names.js';
 import { MemoryFile } from '../../memory/memory-value-files.js';
 import { writeLog } from '../../files/write-ahead-log.js';
 
@@ -674,11 +676,25 @@ describe('shared files', () => {
     for (let run = 0; run < 10; run++) await stores.shared.maintain();
   }
 
+  /** The shared files that are not empty. */
+  async function filledIn(memory: MemoryStoreFactory): Promise<string[]> {
+    const files = memory.valueFiles('/d/shared');
+    const found: string[] = [];
+    for (const name of await files.list()) if ((await (await files.open(name)).size()) > 0) found.push(name);
+    return found;
+  }
+
   describe('on disk', () => {
     let root: string;
     let world: World;
     const at = (name: string) => join(root, 'd', name);
-    const sharedFiles = async () => (await readdir(at('shared'))).map((name) => at(`shared/${name}`));
+    /** Without the empty file that records the highest id. */
+    async function sharedFiles(): Promise<string[]> {
+      const found: string[] = [];
+      for (const name of await readdir(at('shared')))
+        if ((await stat(at(`shared/${name}`))).size > 0) found.push(at(`shared/${name}`));
+      return found;
+    }
     const start = async (options = limits as JournalOptions, mayShare = true) =>
       (world = await begin(withValueFiles(levelStoreFactory), join(root, 'd'), options, { mayShare }));
     const stop = () => world.stores.close().then(() => world.lock.close());
@@ -850,6 +866,105 @@ describe('shared files', () => {
     });
   });
 
+  describe('dissolving', () => {
+    let memory: MemoryStoreFactory;
+    /** Runs a process that writes one shared file, and returns its name. */
+    async function writeTo(name: string): Promise<string> {
+      const world = await begin(withValueFiles(memory), '/d', limits);
+      const store = await world.stores.open(`/d/${name}`);
+      await store.sync();
+      await store.write([put(0, valueOf(name, 0))], SYNCED);
+      await store.close();
+      await world.stores.close();
+      await world.lock.close();
+      return (await filledIn(memory)).sort().at(-1) ?? '';
+    }
+    const startDissolving = () => begin(withValueFiles(memory), '/d', LIMITS);
+    const { fill } = SparseValueFiles.prototype as { fill: SparseValueFiles['fill'] };
+    const beforeFill = (action: (ids: ReadonlySet<number>) => Promise<unknown>) =>
+      jest.spyOn(SparseValueFiles.prototype, 'fill').mockImplementation(async function (
+        this: SparseValueFiles,
+        name,
+        ids,
+      ) {
+        await action(ids);
+        return fill.call(this, name, ids);
+      });
+
+    beforeEach(() => void (memory = new MemoryStoreFactory()));
+    afterEach(() => void jest.restoreAllMocks());
+
+    test('ids keep increasing after all files are dissolved, because extents still name the old ones', async () => {
+      const names: string[] = [];
+      for (const name of 'abcdefghij') {
+        names.push(await writeTo(name));
+        const world = await startDissolving();
+        await sweep(world);
+        await world.stores.close();
+        await world.lock.close();
+        expect([await filledIn(memory), (await memory.valueFiles('/d/shared').list()).length]).toEqual([[], 1]);
+      }
+      expect(names).toEqual([...new Set(names)].sort());
+    });
+
+    test('the ids of one process are consecutive, so that a busy broker does not exhaust them', async () => {
+      const { shared } = (await startDissolving()).stores;
+      const { id } = await shared.create();
+      expect((await shared.create()).id).toBe(id + 1);
+    });
+
+    test('it finishes, and writes each value once, while other stores are renamed all the time', async () => {
+      await writeTo('a');
+      const world = await startDissolving();
+      let renamed = 0;
+      const filling = beforeFill(async () => {
+        const location = `/d/temporary${renamed++}`;
+        await (await world.stores.open(location)).close();
+        await world.stores.rename(location, `${location}.deleted`);
+      });
+      await sweep(world);
+      expect([await filledIn(memory), filling.mock.calls.length]).toEqual([[], 1]);
+    });
+
+    test('an unreadable file does not retain the others, and is retried less and less often', async () => {
+      const unreadable = await writeTo('a');
+      await writeTo('b');
+      const world = await startDissolving();
+      beforeFill(async (ids) => {
+        if (ids.has(sharedIdOf(unreadable) ?? 0)) throw new Error('EIO');
+      });
+      for (let round = 0; round < 5; round++) await sweep(world);
+      expect([await filledIn(memory), world.failures.length]).toEqual([[unreadable], 4]);
+    });
+
+    test('a lack of free space is reported, and the work continues once there is space', async () => {
+      const name = await writeTo('a');
+      const world = await startDissolving();
+      const space = jest.spyOn(memory as Disk, 'diskNow').mockReturnValue({ totalBytes: 1e6, usableBytes: 1000 });
+      await world.stores.shared.maintain();
+      expect([await filledIn(memory), world.failures]).toEqual([[name], ['journal']]);
+      space.mockRestore();
+      await world.stores.shared.maintain();
+      expect(await filledIn(memory)).toEqual([]);
+    });
+
+    test('a value file that is removed while its extents are first read does not count as needing them', async () => {
+      await writeTo('a');
+      const world = await begin(withValueFiles(memory), '/d', limits);
+      const { extentsOf } = SparseValueFiles.prototype as { extentsOf: SparseValueFiles['extentsOf'] };
+      jest.spyOn(SparseValueFiles.prototype, 'extentsOf').mockImplementationOnce(async function (
+        this: SparseValueFiles,
+        name,
+      ) {
+        const extents = await extentsOf.call(this, name);
+        await this.remove(name);
+        return extents;
+      });
+      await sweep(world);
+      expect(await filledIn(memory)).toEqual([]);
+    });
+  });
+
   test('a store that is renamed during a sweep keeps its values', async () => {
     for (let turns = 0; turns < 300; turns += 3) {
       const memory = new MemoryStoreFactory();
@@ -865,7 +980,7 @@ describe('shared files', () => {
       for (let turn = 0; turn < turns; turn++) await Promise.resolve();
       await Promise.all([world.stores.rename('/d/a', '/d/b'), sweeping]);
       await sweep(world);
-      expect(await memory.valueFiles('/d/shared').list()).toEqual([]);
+      expect(await filledIn(memory)).toEqual([]);
       expect(await contentOf(await world.stores.open('/d/b'))).toEqual(expected('a', 1));
     }
   });

@@ -9,7 +9,7 @@
  * Invariants:
  *   SF1  a file stays while a journal file refers to it, and gets no new extents afterwards;
  *   SF2  a file is removed only after every store in the directory, set aside or not, has synced its values from it;
- *   SF3  ids are not reused, because extents outlive the files that they name.
+ *   SF3  ids are not reused, because extents outlive the files that they name: the highest id always has a file.
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -31,10 +31,21 @@ export interface SharedFilesOptions {
   readonly onLost: (path: string) => void;
 }
 
-/** An id is a sequence number followed by random bits, because the sequence restarts in a directory without files. */
-const RANDOM_IDS = 2 ** 22;
+/** A file that is to be dissolved. */
+interface Dissolution {
+  readonly neededBytes: number;
+  readonly dueRun: number;
+  readonly failures: number;
+}
+
+/** Each process skips a random number of ids, up to this many, in case the newest files are lost. */
+const MAX_SKIPPED_IDS = 2 ** 24;
 /** A partly deleted file waits for this many calls of maintain(), because the rest is often deleted soon. */
 const GRACE_RUNS = 4;
+/** The wait doubles after each failure, up to this many calls, because a retry writes the values again. */
+const MAX_RETRY_RUNS = 120;
+/** The passes over the stores that have moved during the previous pass, after which the work starts again. */
+const MAX_PASSES = 16;
 /** The values that are written before files are removed, at most, and their share of the free space. */
 const [ROUND_BYTES, ROUND_SPACE_SHARE] = [256 * 1024 * 1024, 1 / 2];
 
@@ -47,10 +58,12 @@ export class SharedFiles {
   /** Released files whose needed bytes have yet to be counted: the new ones, and those that may have lost some. */
   readonly #fresh = new Set<number>();
   readonly #suspect = new Set<number>();
-  readonly #toDissolve = new Map<number, { readonly neededBytes: number; readonly dueRun: number }>();
+  readonly #toDissolve = new Map<number, Dissolution>();
   /** Files that extents name, but that do not exist. */
   readonly #absent = new Set<number>();
   #lastId = 0;
+  #highestStoredId = 0;
+  #marker: number | undefined;
   #listing: Promise<void> | undefined;
   #runs = 0;
   #sweeping: Promise<void> | undefined;
@@ -72,11 +85,12 @@ export class SharedFiles {
   async create(): Promise<{ readonly id: number; readonly file: ValueFile }> {
     await this.#list();
     await this.context.disk.reserve(this.#location);
-    const id = (Math.floor(this.#lastId / RANDOM_IDS) + 1) * RANDOM_IDS + randomInt(RANDOM_IDS);
-    this.#lastId = id;
+    const id = ++this.#lastId;
     this.#pinned.add(id);
     try {
-      return { id, file: await this.#files.create(sharedNameOf(id)) };
+      const file = await this.#files.create(sharedNameOf(id));
+      this.#highestStoredId = Math.max(this.#highestStoredId, id);
+      return { id, file };
     } catch (error) {
       this.release(id);
       throw error;
@@ -113,11 +127,12 @@ export class SharedFiles {
     this.#listing ??= this.#files.list().then(
       (names) => {
         for (const id of names.flatMap((name) => sharedIdOf(name) ?? [])) {
-          this.#lastId = Math.max(this.#lastId, id);
+          this.#highestStoredId = Math.max(this.#highestStoredId, id);
           if (this.#pinned.has(id)) continue;
           this.#released.add(id);
           this.#suspect.add(id);
         }
+        this.#lastId = this.#highestStoredId + randomInt(MAX_SKIPPED_IDS);
       },
       (error: unknown) => {
         this.#listing = undefined;
@@ -156,8 +171,8 @@ export class SharedFiles {
     const isComplete = await this.#visitHolders([...needed.keys()], async (files, holder) => {
       const extents = await files.extentsOf(holder.name);
       if (!holder.isRead) await this.#reportLost(files, holder, extents);
-      if (this.context.holders.has(holder))
-        this.context.holders.added(holder.location, holder.name, extents).isRead = true;
+      if (!this.context.holders.has(holder)) return;
+      this.context.holders.added(holder.location, holder.name, extents).isRead = true;
       for (const { file, length } of extents) if (needed.has(file)) needed.set(file, (needed.get(file) ?? 0) + length);
     });
     if (!isComplete) return false;
@@ -189,36 +204,52 @@ export class SharedFiles {
     }
     const isSmall = size < this.options.minFileBytes;
     if (neededBytes >= size && !isSmall) return;
-    const dueRun = this.#toDissolve.get(id)?.dueRun ?? this.#runs + (isSmall ? 0 : GRACE_RUNS);
-    this.#toDissolve.set(id, { neededBytes, dueRun });
+    const { dueRun = this.#runs + (isSmall ? 0 : GRACE_RUNS), failures = 0 } = this.#toDissolve.get(id) ?? {};
+    this.#toDissolve.set(id, { neededBytes, dueRun, failures });
   }
 
-  /** Dissolves some of the files that are due. False if there are none, or if it was interrupted. */
+  /** Tries to dissolve some of the files that are due. False if there are none, or if it was interrupted. */
   async #dissolve(): Promise<boolean> {
-    const usableBytes = this.context.disk.diskNow(this.directory)?.usableBytes ?? Infinity;
-    let budget = usableBytes * ROUND_SPACE_SHARE;
-    const round = new Map<number, number>();
-    let bytes = 0;
-    for (const [id, { neededBytes, dueRun }] of this.#toDissolve) {
-      if (bytes >= ROUND_BYTES) break;
-      if (dueRun > this.#runs || neededBytes > budget) continue;
-      round.set(id, neededBytes);
-      [bytes, budget] = [bytes + neededBytes, budget - neededBytes];
-    }
+    const round = this.#nextRound();
     if (round.size === 0) return false;
     const ids = new Set(round.keys());
-    const isComplete = await this.#visitHolders(ascending(ids), async (files, { location, name }) => {
-      if (await files.fill(name, ids)) this.options.onChanged(location);
-    }).catch((error: unknown) => {
-      // Other files go first next time.
-      for (const [id, neededBytes] of round) {
+    try {
+      const isComplete = await this.#visitHolders(ascending(ids), async (files, { location, name }) => {
+        if (await files.fill(name, ids)) this.options.onChanged(location);
+      });
+      if (!isComplete) return false;
+    } catch (error) {
+      this.options.onFailed(error);
+      for (const [id, { neededBytes, failures }] of round) {
+        const dueRun = this.#runs + Math.min(GRACE_RUNS * 2 ** failures, MAX_RETRY_RUNS);
+        // Other files go first next time.
         this.#toDissolve.delete(id);
-        this.#toDissolve.set(id, { neededBytes, dueRun: this.#runs + GRACE_RUNS });
+        this.#toDissolve.set(id, { neededBytes, dueRun, failures: failures + 1 });
       }
-      throw error;
-    });
-    if (isComplete) for (const id of ids) await this.#remove(id);
-    return isComplete;
+      return true;
+    }
+    for (const id of ascending(ids)) await this.#remove(id);
+    return true;
+  }
+
+  /** A file whose round has failed is retried alone, so that one bad block does not retain the others. */
+  #nextRound(): ReadonlyMap<number, Dissolution> {
+    const usableBytes = this.context.disk.diskNow(this.directory)?.usableBytes ?? Infinity;
+    const round = new Map<number, Dissolution>();
+    let [bytes, smallestBytes] = [0, Infinity];
+    for (const [id, file] of this.#toDissolve) {
+      if (file.dueRun > this.#runs || (file.failures > 0 && round.size > 0)) continue;
+      smallestBytes = Math.min(smallestBytes, file.neededBytes);
+      if (bytes + file.neededBytes > usableBytes * ROUND_SPACE_SHARE) continue;
+      round.set(id, file);
+      bytes += file.neededBytes;
+      if (bytes >= ROUND_BYTES || file.failures > 0) break;
+    }
+    if (round.size > 0 || smallestBytes === Infinity) return round;
+    throw new Error(
+      `Cannot dissolve the files in ${this.#location}: that needs ${smallestBytes / ROUND_SPACE_SHARE} bytes of free ` +
+        `space, but the disk has ${usableBytes}. Free some space, or enlarge the disk.`,
+    );
   }
 
   /** Visits every value file that may have extents in these files. False if one may have been missed (SF2). */
@@ -227,22 +258,38 @@ export class SharedFiles {
     visit: (files: SparseValueFiles, holder: Holder) => Promise<void>,
   ): Promise<boolean> {
     const { holders } = this.context;
-    const { version } = holders;
-    for (const holder of [...holders.all()]) {
-      if (this.#isClosed || holders.version !== version) return false;
-      if (!holders.has(holder) || (holder.isRead && within(ids, holder).length === 0)) continue;
-      await visit(new SparseValueFiles(this.context, holder.location), holder).catch((error: unknown) => {
-        undefinedIfMissing(error);
-        if (holders.has(holder)) holders.forget(holder.location);
-      });
+    // A holder that has moved is a new one. Further passes visit only those, so deleting topics cannot starve the work.
+    const visited = new Set<Holder>();
+    for (let pass = 0; pass < MAX_PASSES; pass++) {
+      const { version } = holders;
+      for (const holder of [...holders.all()]) {
+        if (this.#isClosed) return false;
+        if (visited.has(holder) || !holders.has(holder)) continue;
+        if (holder.isRead && within(ids, holder).length === 0) continue;
+        visited.add(holder);
+        await visit(new SparseValueFiles(this.context, holder.location), holder).catch((error: unknown) => {
+          undefinedIfMissing(error);
+          if (holders.has(holder)) holders.forget(holder.location);
+        });
+      }
+      await this.#findHolders();
+      if (holders.version === version) return true;
     }
-    await this.#findHolders();
-    return holders.version === version;
+    return false;
   }
 
   async #remove(id: number): Promise<void> {
+    if (id === this.#highestStoredId) await this.#createMarker();
     await this.#files.remove(sharedNameOf(id));
     for (const ids of [this.#released, this.#fresh, this.#suspect, this.#toDissolve]) ids.delete(id);
+  }
+
+  /** An empty file from whose id the next process continues (SF3). */
+  async #createMarker(): Promise<void> {
+    const { id, file } = await this.create();
+    if (this.#marker !== undefined) this.release(this.#marker);
+    this.#marker = id;
+    await file.close();
   }
 }
 
