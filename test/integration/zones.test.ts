@@ -88,7 +88,7 @@ test.each([
     // Mirrors and backups fetch in this way.
     const client = new BarnabasClient({ bootstrap: address, route: 'bootstrap' });
     const limits = { maxBytes: 1e6, minBytes: 1, maxWaitMs: 0, isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED };
-    const session = new FetchSession(client.router, { ...limits, windowBytes: 4e6, leaderOnly: true });
+    const session = new FetchSession(client.router, { ...limits, windowBytes: 4e6 });
     cleanups.push(
       () => client.close(),
       () => session.close(),

@@ -1186,11 +1186,11 @@ type FetchSubscribe struct {
 	// Removes the other records from the batches, as compaction does. An older node ignores this field, so check
 	// `filtered` in every response that has batches. Absent: all records.
 	Filter *RecordFilter `protobuf:"bytes,13,opt,name=filter,proto3,oneof" json:"filter,omitempty"`
-	// Makes a gateway read from the leader instead of a replica in its rack. Set it to compare the data with the leader's
-	// offsets, because replicas compact independently and a follower's high watermark trails. Brokers ignore it.
-	LeaderOnly    *bool `protobuf:"varint,14,opt,name=leader_only,json=leaderOnly,proto3,oneof" json:"leader_only,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Lets a gateway read from a replica in its own rack. Leave it unset to compare the data with the leader's offsets,
+	// because replicas compact independently and a follower's high watermark trails. Brokers ignore it.
+	AcceptsFollower *bool `protobuf:"varint,14,opt,name=accepts_follower,json=acceptsFollower,proto3,oneof" json:"accepts_follower,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *FetchSubscribe) Reset() {
@@ -1314,9 +1314,9 @@ func (x *FetchSubscribe) GetFilter() *RecordFilter {
 	return nil
 }
 
-func (x *FetchSubscribe) GetLeaderOnly() bool {
-	if x != nil && x.LeaderOnly != nil {
-		return *x.LeaderOnly
+func (x *FetchSubscribe) GetAcceptsFollower() bool {
+	if x != nil && x.AcceptsFollower != nil {
+		return *x.AcceptsFollower
 	}
 	return false
 }
@@ -3467,7 +3467,7 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	"\theartbeat\x18d \x01(\bH\x01R\theartbeat\x88\x01\x01B\t\n" +
 	"\arequestB\f\n" +
 	"\n" +
-	"_heartbeat\"\xf0\x04\n" +
+	"_heartbeat\"\xff\x04\n" +
 	"\x0eFetchSubscribe\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
@@ -3482,15 +3482,14 @@ const file_barnabas_v1_log_service_proto_rawDesc = "" +
 	" \x01(\x05H\x01R\x10lastFetchedEpoch\x88\x01\x01\x12\x17\n" +
 	"\x04rack\x18\v \x01(\tH\x02R\x04rack\x88\x01\x01\x12\x1e\n" +
 	"\btopic_id\x18\f \x01(\tH\x03R\atopicId\x88\x01\x01\x126\n" +
-	"\x06filter\x18\r \x01(\v2\x19.barnabas.v1.RecordFilterH\x04R\x06filter\x88\x01\x01\x12$\n" +
-	"\vleader_only\x18\x0e \x01(\bH\x05R\n" +
-	"leaderOnly\x88\x01\x01B\x0f\n" +
+	"\x06filter\x18\r \x01(\v2\x19.barnabas.v1.RecordFilterH\x04R\x06filter\x88\x01\x01\x12.\n" +
+	"\x10accepts_follower\x18\x0e \x01(\bH\x05R\x0facceptsFollower\x88\x01\x01B\x0f\n" +
 	"\r_leader_epochB\x15\n" +
 	"\x13_last_fetched_epochB\a\n" +
 	"\x05_rackB\v\n" +
 	"\t_topic_idB\t\n" +
-	"\a_filterB\x0e\n" +
-	"\f_leader_only\";\n" +
+	"\a_filterB\x13\n" +
+	"\x11_accepts_follower\";\n" +
 	"\x10FetchUnsubscribe\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\rR\x0esubscriptionId\"\xa2\x01\n" +
 	"\vFetchCredit\x12\x14\n" +

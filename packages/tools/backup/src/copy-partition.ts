@@ -27,7 +27,6 @@ const FETCH = {
   minBytes: 1,
   maxWaitMs: 0,
   isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED,
-  leaderOnly: true,
 };
 
 export interface PartitionCopy {

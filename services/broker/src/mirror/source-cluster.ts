@@ -105,7 +105,6 @@ export class SourceCluster {
       minBytes: 1,
       maxWaitMs: 0,
       isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED,
-      leaderOnly: true,
     });
     this.ends = new SourceEndOffsets({ router: this.router, clock, timers, onFault });
     const rate = this.config['throttled.rate'];

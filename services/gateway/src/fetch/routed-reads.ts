@@ -223,7 +223,7 @@ function limitsOf(request: v1.FetchSubscribe, maxMessageBytes: number, rack = ''
     maxWaitMs,
     isolationLevel,
     filter,
-    rack: request.leaderOnly === true ? '' : rack,
+    rack: request.acceptsFollower === true ? rack : '',
   };
 }
 

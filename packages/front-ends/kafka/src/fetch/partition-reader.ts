@@ -268,6 +268,7 @@ export class PartitionReader implements Subscriber {
       topicId,
       partition,
       rack,
+      acceptsFollower: true,
       offset: this.#nextOffset,
       lastFetchedEpoch: this.#lastFetchedEpoch,
       leaderEpoch: checksEpoch ? leaderEpoch : -1,

@@ -61,8 +61,8 @@ export interface FetchLimits {
   readonly isolationLevel: v1.IsolationLevel;
   /** The reader's rack, if any. Leaders may redirect the reader to a replica in it. */
   readonly rack?: string;
-  /** Whether a gateway must read from the leader, even if it has a replica in its own rack. */
-  readonly leaderOnly?: boolean;
+  /** Whether a gateway may read from a replica in its own rack. */
+  readonly acceptsFollower?: boolean;
   /** Only matching records are delivered. If a node is too old to apply the filter, the fetcher does. */
   readonly filter?: v1.RecordFilter | undefined;
 }
@@ -213,14 +213,14 @@ export class PartitionFetcher {
     const { topic, partition } = this;
     // Send the epoch even through a forwarding node, which may turn out to be a stale leader.
     const leaderEpoch = Math.max(leader.leaderEpoch, this.#seenEpoch);
-    const { maxBytes, minBytes, maxWaitMs, isolationLevel, filter, leaderOnly } = this.#limits;
+    const { maxBytes, minBytes, maxWaitMs, isolationLevel, filter, acceptsFollower } = this.#limits;
     const limits = {
       maxBytes,
       minBytes,
       maxWaitMs,
       isolationLevel,
       ...(filter && { filter }),
-      ...(leaderOnly && { leaderOnly }),
+      ...(acceptsFollower && { acceptsFollower }),
     };
     const position = { offset: this.#nextOffset, lastFetchedEpoch: this.#lastEpoch };
     // The node may know a different topic by this name. Without the id, that topic's records would be mistaken for

@@ -32,7 +32,6 @@ const FETCH = {
   minBytes: 1,
   maxWaitMs: 0,
   isolationLevel: v1.IsolationLevel.READ_UNCOMMITTED,
-  leaderOnly: true,
 };
 const STALL_TIMEOUT_MS = 60_000;
 

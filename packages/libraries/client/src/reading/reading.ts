@@ -85,6 +85,7 @@ export class Reading {
       maxWaitMs: options.fetchMaxWaitMs,
       isolationLevel: this.#isolationLevel,
       rack: options.clientRack,
+      acceptsFollower: true,
       filter: toWireFilter(options.filter),
     });
     this.#reader = new BatchReader({ ...options, intercept: isQuiet ? undefined : this.#interceptor() });

@@ -276,6 +276,7 @@ export class ConsumeStream {
         leaderEpoch: undefined,
         lastFetchedEpoch: lastEpoch,
         rack,
+        acceptsFollower: true,
         isolationLevel,
         maxBytes: this.#log.limits.consumeMessageBytes,
         minBytes: 0,

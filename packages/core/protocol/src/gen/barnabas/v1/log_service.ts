@@ -369,10 +369,10 @@ export interface FetchSubscribe {
     | RecordFilter
     | undefined;
   /**
-   * Makes a gateway read from the leader instead of a replica in its rack. Set it to compare the data with the leader's
-   * offsets, because replicas compact independently and a follower's high watermark trails. Brokers ignore it.
+   * Lets a gateway read from a replica in its own rack. Leave it unset to compare the data with the leader's offsets,
+   * because replicas compact independently and a follower's high watermark trails. Brokers ignore it.
    */
-  leaderOnly?: boolean | undefined;
+  acceptsFollower?: boolean | undefined;
 }
 
 /** Ends a subscription. */
@@ -1917,7 +1917,7 @@ function createBaseFetchSubscribe(): FetchSubscribe {
     rack: undefined,
     topicId: undefined,
     filter: undefined,
-    leaderOnly: undefined,
+    acceptsFollower: undefined,
   };
 }
 
@@ -1962,8 +1962,8 @@ export const FetchSubscribe = {
     if (message.filter !== undefined) {
       RecordFilter.encode(message.filter, writer.uint32(106).fork()).ldelim();
     }
-    if (message.leaderOnly !== undefined) {
-      writer.uint32(112).bool(message.leaderOnly);
+    if (message.acceptsFollower !== undefined) {
+      writer.uint32(112).bool(message.acceptsFollower);
     }
     return writer;
   },
@@ -2071,7 +2071,7 @@ export const FetchSubscribe = {
             break;
           }
 
-          message.leaderOnly = reader.bool();
+          message.acceptsFollower = reader.bool();
           continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
@@ -2102,7 +2102,7 @@ export const FetchSubscribe = {
     message.filter = (object.filter !== undefined && object.filter !== null)
       ? RecordFilter.fromPartial(object.filter)
       : undefined;
-    message.leaderOnly = object.leaderOnly ?? undefined;
+    message.acceptsFollower = object.acceptsFollower ?? undefined;
     return message;
   },
 };
