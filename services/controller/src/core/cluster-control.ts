@@ -120,6 +120,7 @@ export class ClusterControl {
       // The broker may never complete its registration.
       if (existing?.fenced === false) this.#pending.add(image.topics.values(), [brokerId]);
       if (isForgotten) this.#reportingRollback.set(brokerId, incarnationId);
+      this.sessions.rollback.recordUnfinished(brokerId);
       return plan.decideSlice(response, true);
     }
     this.#reportingRollback.delete(brokerId);

@@ -174,3 +174,17 @@ test('the items of a request are decided in slices, and their results keep their
   expect(new CoreCluster().runSlices(decide)).toEqual(['1', '2', '3', '4', '5']);
   expect(slices).toEqual([[1, 2], [3, 4], [5]]);
 });
+
+test('after a rollback, a broker stays fenced until the last slice of the registration that it waits for', () => {
+  const core = clusterOf(SLICE, () => [2]);
+  expire(core, 1, 2, 3, 4);
+  core.finishElections();
+  core.sessions.activate(core.image, core.now);
+  for (const id of [2, 3, 4]) core.register(core.registration(id, { logDirectoryId: `disk-${id}` }));
+  const seen = { metadataOffset: core.image.offset + 1, highestLeaderEpoch: 5, nextProducerId: 0, brokerEpoch: 0 };
+  const request = core.registration(1, { logDirectoryId: 'disk-1', seen });
+  core.run(core.cluster.register(core.image, request, core.now));
+  expect(core.heartbeat(2).fenced).toBe(true);
+  core.register(request);
+  expect(core.heartbeat(2).fenced).toBe(false);
+});

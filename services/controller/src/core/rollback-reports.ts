@@ -30,6 +30,8 @@ function isElectable({ index }: MetadataImage['topics'], brokerId: number): bool
 export class RollbackReports {
   /** By broker id: the end of the forgotten changes that it has seen, or 0 if it registered without any. */
   readonly #seenOffsets = new Map<number, number>();
+  /** The brokers whose registrations have slices left, and so have not skipped all leader epochs yet. */
+  readonly #unfinished = new Set<number>();
   readonly #served = new Set<number>();
   readonly #held = new Set<number>();
   readonly #newHolds: RollbackHold[] = [];
@@ -44,6 +46,12 @@ export class RollbackReports {
 
   recordRegistration(brokerId: number, seenOffset: number): void {
     this.#seenOffsets.set(brokerId, seenOffset);
+    this.#unfinished.delete(brokerId);
+  }
+
+  /** The registration that was just recorded is only a slice, so its report is still outstanding. */
+  recordUnfinished(brokerId: number): void {
+    this.#unfinished.add(brokerId);
   }
 
   recordServing(brokerId: number): void {
@@ -57,14 +65,14 @@ export class RollbackReports {
 
   /** Whether the broker must stay fenced, because it could be elected while a report is outstanding. */
   mustWait({ brokers, topics }: MetadataImage, brokerId: number, nowMs: number): boolean {
-    if (!this.#isRolledBack || [...brokers.keys()].every((id) => this.#seenOffsets.has(id))) return false;
-    if (!isElectable(topics, brokerId)) return false;
+    if (!this.#isRolledBack) return false;
+    const waitingFor = [...brokers.keys()].filter((id) => !this.#seenOffsets.has(id) || this.#unfinished.has(id));
+    if (waitingFor.length === 0 || !isElectable(topics, brokerId)) return false;
     // Counted from the first broker that waits, because the brokers may be restarted long after the rollback.
     this.#deadlineMs ??= nowMs + Math.min(WAIT_SESSIONS * this.sessionTimeoutMs, MAX_WAIT_MS);
     if (nowMs >= this.#deadlineMs) return false;
     if (!this.#held.has(brokerId)) {
       this.#held.add(brokerId);
-      const waitingFor = [...brokers.keys()].filter((id) => !this.#seenOffsets.has(id));
       this.#newHolds.push({ brokerId, waitingFor, maxWaitMs: Math.ceil(this.#deadlineMs - nowMs) });
     }
     return true;
