@@ -7,7 +7,7 @@ import { HEALING_LEFT_PREFIX, HEALING_MOVES_KEY, healingMovesOf } from '@barnaba
 import type { BrokerImage, HealingMoveImage, MetadataImage } from '@barnabas/metadata';
 import type { internal } from '@barnabas/protocol';
 import { serves } from './broker-states.js';
-import { RotatingScan } from './healing-scan.js';
+import { HealingScans } from './healing-scan.js';
 import { InternalTopicGoals } from './internal-topic-goals.js';
 
 export interface TimedMove {
@@ -27,8 +27,7 @@ export class HealingHistory {
   /** The latest report of each broker. */
   readonly disks = new Map<number, readonly internal.DiskReport[]>();
   readonly internalTopics = new InternalTopicGoals();
-  /** Where the search for each kind of move continues. */
-  readonly scans = { repair: new RotatingScan(), spread: new RotatingScan(), fill: new RotatingScan() };
+  readonly scans = new HealingScans();
   #brokers = new Map<number, { readonly state: string; readonly sinceMs: number }>();
   #seen: (Pick<MetadataImage, 'brokers'> & { readonly moves: string | undefined }) | undefined;
   #started = new Map<string, TimedMove>();

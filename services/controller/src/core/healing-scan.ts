@@ -5,7 +5,25 @@ import type { PartitionAt } from './leader-election.js';
 /** One step looks at about this many partitions for each kind of move. */
 export const SCAN_PARTITIONS = 10_000;
 
-export class RotatingScan {
+/** What a step leaves to the next: where each kind of search continues, and the problems that it has found. */
+export class HealingScans {
+  /** The partitions that were reported as unrepairable. Every step checks them again, so that alerts do not flap. */
+  unrepairable: readonly { readonly topicId: string; readonly partition: number }[] = [];
+
+  constructor(
+    readonly repair = new RotatingScan(),
+    readonly spread = new RotatingScan(),
+    readonly fill = new RotatingScan(),
+  ) {}
+
+  copy(): HealingScans {
+    const copy = new HealingScans(this.repair.copy(), this.spread.copy(), this.fill.copy());
+    copy.unrepairable = this.unrepairable;
+    return copy;
+  }
+}
+
+class RotatingScan {
   /** Where the next scan begins. Topics that come and go shift it, which only changes the order of visits. */
   #position = 0;
   #number = 0;
@@ -33,6 +51,12 @@ export class RotatingScan {
         yield { topic, number, partition };
       }
     }
+  }
+
+  copy(): RotatingScan {
+    const copy = new RotatingScan();
+    [copy.#position, copy.#number] = [this.#position, this.#number];
+    return copy;
   }
 
   /** Accounts for work that takes as long as looking at this many partitions. */

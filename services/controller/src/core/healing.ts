@@ -35,6 +35,7 @@ import type { HealingRules } from './healing-rules.js';
 import { lacksReplicas } from './internal-topic-goals.js';
 import type { TopicGoal } from './internal-topic-goals.js';
 import { PartitionElections } from './leader-election.js';
+import type { HealingScans } from './healing-scan.js';
 import type { PartitionAt } from './leader-election.js';
 import { isReassigning, targetOf } from './partition-change.js';
 import { cancellation, originalOf } from './reassignment-control.js';
@@ -46,6 +47,8 @@ export interface HealingInput {
   /** The brokers without a working disk, which receive nothing. */
   readonly withFailedDisks: ReadonlySet<number>;
   readonly nowMs: number;
+  /** The decision is only described, so the next step must search the same partitions. */
+  readonly isPreview?: boolean;
 }
 
 export interface HealingStep {
@@ -76,6 +79,7 @@ export function heal(image: MetadataImage, input: HealingInput): Decision<Healin
 class Step {
   readonly #layout: HealingLayout;
   readonly #manual: ManualPlacements;
+  readonly #scans: HealingScans;
   readonly #elections: PartitionElections;
   readonly #moves = new Map<string, HealingMoveImage>();
   readonly #filling: Set<number>;
@@ -94,6 +98,7 @@ class Step {
     const { history, rules, defaults } = input;
     this.#layout = new HealingLayout(image, history, rules, input.withFailedDisks);
     this.#manual = new ManualPlacements(image);
+    this.#scans = input.isPreview === true ? history.scans.copy() : history.scans;
     this.#elections = new PartitionElections(image, defaults);
     const { moves, filling, growing = [] } = healingMovesOf(image);
     this.#growing = new Set(growing.filter((id) => image.topics.withId(id) !== undefined));
@@ -199,7 +204,7 @@ class Step {
   }
 
   #repair(): void {
-    const { scans } = this.input.history;
+    const scans = this.#scans;
     const { index } = this.image.topics;
     const topics =
       this.#dead.size === 0
@@ -213,12 +218,17 @@ class Step {
     };
     for (const partitionRef of scans.repair.partitions(topics)) consider(partitionRef);
     // These must not wait for the scan to come by.
-    for (const partitionRef of [...this.#movingPartitions(), ...this.#mostEndangered(topics)]) consider(partitionRef);
+    const known = this.#partitionsOf([...this.#moves.values(), ...scans.unrepairable]);
+    for (const partitionRef of [...known, ...this.#mostEndangered(topics)]) consider(partitionRef);
     const byIsr = [...damaged.values()].sort((one, other) => one.partition.isr.length - other.partition.isr.length);
+    const unrepairable: HealingScans['unrepairable'][number][] = [];
     for (const partitionRef of byIsr) {
       const problem = this.#repairOne(partitionRef);
-      if (problem !== undefined) this.#report(`${partitionRef.topic.name}-${partitionRef.number} ${problem}`);
+      if (problem === undefined) continue;
+      this.#report(`${partitionRef.topic.name}-${partitionRef.number} ${problem}`);
+      unrepairable.push({ topicId: partitionRef.topic.id, partition: partitionRef.number });
     }
+    scans.unrepairable = unrepairable.slice(0, MAX_PROBLEMS);
   }
 
   #isDamaged(partitionRef: PartitionAt): boolean {
@@ -234,8 +244,8 @@ class Step {
     return targetOf(partitionRef.partition).some((id) => this.#dead.has(id) || hasFailed(id));
   }
 
-  *#movingPartitions(): Generator<PartitionAt, void, undefined> {
-    for (const { topicId, partition: number } of this.#moves.values()) {
+  *#partitionsOf(ids: HealingScans['unrepairable']): Generator<PartitionAt, void, undefined> {
+    for (const { topicId, partition: number } of ids) {
       const topic = this.image.topics.withId(topicId);
       const partition = topic?.partitions[number];
       if (topic !== undefined && partition !== undefined) yield { topic, number, partition };
@@ -388,7 +398,7 @@ class Step {
   /** Undoes the compromises of repairs once the missing rack or machine is back. */
   #spread(): void {
     const layout = this.#layout;
-    const scan = this.input.history.scans.spread;
+    const scan = this.#scans.spread;
     for (const partitionRef of scan.partitions(this.#movableTopics())) {
       const unused = layout.unusedDomains(partitionRef.partition.replicas);
       if (unused === 0 || !this.#isIdle(partitionRef)) continue;
@@ -411,7 +421,7 @@ class Step {
     const layout = this.#layout;
     const ids = layout.open.map(({ id }) => id);
     let scanned: readonly PartitionAt[] | undefined;
-    const candidates = () => (scanned ??= [...this.input.history.scans.fill.partitions(this.#movableTopics())]);
+    const candidates = () => (scanned ??= [...this.#scans.fill.partitions(this.#movableTopics())]);
     const moves = new FillMoves(this.image, layout, candidates, (partitionRef) => this.#isIdle(partitionRef));
     for (;;) {
       const counts = ids.map((id) => layout.countOf(id));

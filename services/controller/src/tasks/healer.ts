@@ -63,7 +63,7 @@ export class Healer {
 
   describe(image: MetadataImage): v1.DescribeHealingResponse {
     const nowMs = this.options.environment.clock.monotonic();
-    const { hold, started, problems } = this.#decide(image).response;
+    const { hold, started, problems } = this.#decide(image, { isPreview: true }).response;
     const moves = healingMovesOf(image).moves.map((move) => describeMove(image, move, this.history.ageOf(move, nowMs)));
     const recentMoves = this.history.ended
       .slice(0, MAX_RECENT_MOVES)
@@ -105,7 +105,7 @@ export class Healer {
     this.#arm();
   }
 
-  #decide(image: MetadataImage): Decision<HealingStep> {
+  #decide(image: MetadataImage, { isPreview = false } = {}): Decision<HealingStep> {
     const { defaults, withFailedDisks, environment } = this.options;
     return heal(image, {
       history: this.history,
@@ -113,6 +113,7 @@ export class Healer {
       defaults,
       withFailedDisks,
       nowMs: environment.clock.monotonic(),
+      isPreview,
     });
   }
 
