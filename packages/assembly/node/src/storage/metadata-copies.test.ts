@@ -21,3 +21,21 @@ test('a metadata copy that could not be read is set aside once before it is repl
     rmSync(dataDir, { recursive: true });
   }
 });
+
+test('an unreadable metadata copy is set aside together with its changes, so that a recovery finds both', async () => {
+  const dataDir = mkdtempSync(path.join(os.tmpdir(), 'barnabas-copies-'));
+  try {
+    const folder = openMetadataCopies(dataDir);
+    const files = keepingUnreadable(folder, dataDir, new DestructionRule({ logger: silentLogger }));
+    const names = ['broker-1', 'broker-1.changes'];
+    for (const name of names) await files.put(name, Buffer.from('first'));
+    jest.spyOn(folder, 'read').mockRejectedValue(new Error('unknown key'));
+    for (const name of names) await expect(files.read(name, 0, 100)).rejects.toThrow('unknown key');
+    for (const name of names) await files.put(name, Buffer.from('second'));
+    const directory = path.join(dataDir, 'metadata-copy');
+    const setAside = readdirSync(directory).filter((name) => name.startsWith('unreadable-'));
+    expect(setAside.map((name) => readdirSync(path.join(directory, name)).sort())).toEqual([names]);
+  } finally {
+    rmSync(dataDir, { recursive: true });
+  }
+});

@@ -37,7 +37,8 @@ export function openMetadataCopies(dataDir: string): ObjectStore {
 
 /**
  * Moves a file that could not be read or decrypted to a subdirectory before it is written again. It may be the last
- * copy of a history, and readable with another key. It keeps its name, so that a recovery can use it.
+ * copy of a history, and readable with another key. It keeps its name, and its changes move with it, so that a
+ * recovery can use both.
  */
 export function keepingUnreadable(
   files: ObjectStore,
@@ -50,7 +51,8 @@ export function keepingUnreadable(
     const decision = rule.decide({ kind: 'metadata-copy', name, id: name }, { kind: 'unknown', detail });
     if (decision.verdict === 'destroy' || !existsSync(path.join(directory, name))) return;
     const location = mkdtempSync(path.join(directory, 'unreadable-'));
-    renameSync(path.join(directory, name), path.join(location, name));
+    for (const file of [name, changesFileOf(name)].filter((one) => existsSync(path.join(directory, one))))
+      renameSync(path.join(directory, file), path.join(location, file));
     await syncPath(location);
     rule.reportSetAside(decision, location);
   };
