@@ -3,6 +3,7 @@ import { VirtualTime } from '@barnabas/common';
 import { announcedFeatures } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
+import { SLICE_PARTITIONS } from './core/index.js';
 import { startController } from './test-kit/cluster.js';
 import type { TestController } from './test-kit/cluster.js';
 
@@ -138,6 +139,16 @@ test('starts and cancels a decommission, and does not unregister a broker that h
   const unregister = () => controller.client.unregisterBroker({ brokerId: 1, timeoutMs: 0 });
   await expect(unregister()).rejects.toMatchObject({ errorName: 'INVALID_REQUEST' });
   expect(await decommission(true)).toMatchObject({ remainingPartitions: 1, stuck: [] });
+  expect(await controller.client.listPartitionReassignments({ topics: [] })).toEqual({ reassignments: [] });
+});
+
+test('a decommission and a concurrent cancellation do not undo each other’s slices', async () => {
+  await start();
+  const assignments = Array.from({ length: SLICE_PARTITIONS + 1 }, () => ({ replicas: [1, 2] }));
+  await controller.client.createTopics(v1.CreateTopicsRequest.create({ topics: [{ name: 'a', assignments }] }));
+  const decommission = (cancel: boolean) => controller.client.decommissionBroker({ brokerId: 1, cancel, timeoutMs: 0 });
+  const [started, cancelled] = await Promise.all([decommission(false), decommission(true)]);
+  expect(cancelled.metadataOffset - started.metadataOffset).toBeLessThanOrEqual(assignments.length + 1);
   expect(await controller.client.listPartitionReassignments({ topics: [] })).toEqual({ reassignments: [] });
 });
 

@@ -9,6 +9,7 @@
  * A controller describes only the configuration in the metadata log. Reads are linearizable, because they wait for a
  * Raft read barrier (docs/protocols/metadata.md, section 4).
  */
+import { ConcurrencyLimit } from '@barnabas/common';
 import {
   describeBrokerConfig,
   describeClientQuotas,
@@ -64,6 +65,8 @@ export function adminService(
   scrub: ScrubRoutes,
 ): ServiceRegistration {
   const { defaults } = runtime.settings;
+  // Interleaved, a decommission and its cancellation would undo each other's slices until one of them timed out.
+  const decommissions = new ConcurrencyLimit(1);
   const offset = () => ({ metadataOffset: runtime.timeline.committed.offset });
   /** `effect` holds the fields that all responses to changes have. `decide` is not called for a repeated request. */
   const commit = async <R>(decide: (image: MetadataImage) => Decision<R>, timeoutMs: number, key?: string) => {
@@ -150,9 +153,9 @@ export function adminService(
     decommissionBroker: async ({ brokerId, cancel, timeoutMs }, context) => {
       const decide = cancel ? cancelDecommission : decommissionBroker;
       const options = { defaults, random: runtime.random, sliceSize: runtime.cluster.sliceSize };
-      const { response: progress, effect } = await commit(
-        (image) => decide(image, brokerId, options),
-        timeoutOf(context, timeoutMs),
+      const deadlineMs = runtime.now() + timeoutOf(context, timeoutMs);
+      const { response: progress, effect } = await decommissions.run(() =>
+        commit((image) => decide(image, brokerId, options), deadlineMs - runtime.now()),
       );
       return { ...progress, ...effect };
     },
