@@ -348,13 +348,14 @@ export class RandomizedClusterRun {
     core.full.forget();
     const wasPending = core.cluster.hasPendingElections;
     core.cluster.forgetElections();
-    const repair = core.cluster.repair(core.image);
-    if (wasPending || core.cluster.hasPendingElections) {
-      core.run(repair);
+    if (wasPending) {
+      core.run(core.cluster.repair(core.image));
       return 'another controller, which continues the elections';
     }
-    const { units } = repair;
-    if (this.options.sliceSize !== undefined) core.run(repair);
+    // In one piece, so that the check below sees every partition.
+    core.cluster.sliceSize = Infinity;
+    const { units } = core.cluster.repair(core.image);
+    core.cluster.sliceSize = this.options.sliceSize ?? Infinity;
     // A lower min.insync.replicas may have made a member that is shutting down dispensable. It leaves soon anyway.
     const isSettled = units.length === 0 || this.#brokers.some((id) => this.#runs(id) && !this.#isServing(id));
     assert(isSettled, 'there is nothing to repair between two decisions', { units: JSON.stringify(units) });
