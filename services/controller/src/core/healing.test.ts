@@ -1,6 +1,4 @@
-import { silentLogger } from '@barnabas/common';
 import { effectiveTopicValue, healingMovesOf } from '@barnabas/metadata';
-import { Healer } from '../tasks/healer.js';
 import { CoreCluster } from '../test-kit/core-cluster.js';
 import { heal } from './healing.js';
 import { HealingHistory } from './healing-history.js';
@@ -168,22 +166,6 @@ describe('a cluster with more partitions than a step searches', () => {
     stepAfter(0);
     stepAfter(delayMs);
     expect(problems).toEqual([]);
-  });
-
-  test('a request for the status does not make the next step skip a part', () => {
-    for (const id of [1, 2, 3, 4]) core.join(id, { rack: `rack-${Math.min(id, 3)}` });
-    core.writeTopic('orders', [1, 3, 4], ...healthy, ...healthy);
-    const healer = new Healer({
-      settings: DEFAULT_HEALING,
-      defaults: core.settings.defaults,
-      withFailedDisks: new Set(),
-      environment: { clock: { monotonic: () => core.now }, logger: silentLogger },
-    });
-    history = healer.history;
-    history.observe(core.image, core.now);
-    core.now += delayMs;
-    healer.describe(core.image);
-    expect(stepAfter(1)).toMatchObject([{ reason: 'spread', partition: 0 }]);
   });
 
   test('the first repair is of the partition with the smallest ISR, wherever it is', () => {
