@@ -69,6 +69,8 @@ const seen = new Set();
 /** Writes the built-in Kubernetes objects to a file for validation. Custom resources have no schema in the validator. */
 function writeBuiltInObjects(name, text) {
   const builtIn = text
+    // The oldest supported Kubernetes has no such field, and the chart omits it there.
+    .replaceAll(/^ {2}trafficDistribution: .*\n/gm, '')
     .split(/^---$/m)
     .filter((document) => /^apiVersion: (v1|[a-z.]+\.k8s\.io\/\w+|apps\/v1|policy\/v1|batch\/v1)$/m.test(document))
     .filter((document) => !/^apiVersion: gateway\.networking\.k8s\.io\//m.test(document))

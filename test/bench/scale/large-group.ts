@@ -1,6 +1,7 @@
 /** One consumer group with two partitions for each member, on a real broker. Its members join, and a tenth of them expire. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
+import { toError } from '@barnabas/common';
 import { errorFromProto, v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
@@ -47,7 +48,7 @@ export async function measureLargeGroup(nodes: ProbedNodes, count: number): Prom
   await client.close();
   const connectors: Connector[] = [];
   const members: Member[] = [];
-  let failure: unknown;
+  let failure: Error | undefined;
   const balanced = (running: readonly Member[]): Promise<void> =>
     nodes.waitFor('a balanced assignment', () => {
       if (failure !== undefined) throw failure;
@@ -60,7 +61,7 @@ export async function measureLargeGroup(nodes: ProbedNodes, count: number): Prom
         const connector = (connectors[Math.floor(index / MEMBERS_PER_CONNECTION)] ??= createConnector());
         const member = new Member();
         members.push(member);
-        member.run(connector, address, `member-${index}`).catch((error: unknown) => (failure ??= error));
+        member.run(connector, address, `member-${index}`).catch((error: unknown) => (failure ??= toError(error)));
         await sleep(1000 / JOINS_PER_SECOND);
       }
       await balanced(members);

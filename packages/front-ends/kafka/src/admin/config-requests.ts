@@ -9,7 +9,7 @@ import { codeAndMessageOf, errorFields, errorResult } from '../requests/request-
 import type { AdminPorts, RequestHandler } from '../requests/request-handler.js';
 import type { KEYS } from '../schema/gen/table.js';
 import { alterShareSettings, isShareKey, shareSettingsOf } from './share-configs.js';
-import { topicHeaders } from './topic-pages.js';
+import { topicHeaders } from '../requests/topic-pages.js';
 import { allGroups } from './group-administration.js';
 
 const { ConfigResourceType, ConfigSource, AlterConfigOpType } = v1;

@@ -12,7 +12,7 @@ import type { AdminPorts, RequestHandler } from '../requests/request-handler.js'
 import type { KEYS } from '../schema/gen/table.js';
 import type { Requests } from '../schema/gen/types.js';
 import type { KafkaNode, ClusterView } from '../cluster/cluster-view.js';
-import { pagesOfAllTopics, pagesOfNamedTopics, topicHeaders } from './topic-pages.js';
+import { pagesOfAllTopics, pagesOfNamedTopics, topicHeaders } from '../requests/topic-pages.js';
 
 const { ErrorCode } = v1;
 /** Metadata: before this version, an empty topic list means all topics. */

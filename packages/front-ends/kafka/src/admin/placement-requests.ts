@@ -7,7 +7,7 @@ import { authorizedTopicOperations } from '../requests/authorized-operations.js'
 import { codeAndMessageOf, errorFields, errorResult, groupByTopic, inOrder } from '../requests/request-handler.js';
 import type { RequestHandler } from '../requests/request-handler.js';
 import type { KEYS } from '../schema/gen/table.js';
-import { pagesOfAllTopics, pagesOfNamedTopics } from './topic-pages.js';
+import { pagesOfAllTopics, pagesOfNamedTopics } from '../requests/topic-pages.js';
 import { MANUAL_ASSIGNMENT_UNSUPPORTED } from './topic-requests.js';
 
 const { ElectionType, ErrorCode } = v1;

@@ -9,7 +9,7 @@ import type { AdminPorts, RequestHandler } from '../requests/request-handler.js'
 import { configOf, settingsOf, TOPIC } from './config-requests.js';
 import type { KEYS } from '../schema/gen/table.js';
 import type { Requests } from '../schema/gen/types.js';
-import { topicHeaders } from './topic-pages.js';
+import { topicHeaders } from '../requests/topic-pages.js';
 
 const { ErrorCode } = v1;
 

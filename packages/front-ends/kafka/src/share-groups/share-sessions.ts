@@ -25,7 +25,7 @@ import { ShareStream } from './share-stream.js';
 import type { HeldRecord, SharePorts, ShareSession as Session } from './share-stream.js';
 import { unknownTopicIdError } from '../cluster/cluster-view.js';
 import { encodeAcquiredRecords } from './acquired-records.js';
-import { topicHeaders } from '../admin/topic-pages.js';
+import { topicHeaders } from '../requests/topic-pages.js';
 
 export interface ShareSessionPorts extends Omit<SharePorts, 'shares'> {
   readonly channel: Channel;

@@ -1,7 +1,7 @@
 /** Reads topics a page at a time, so that a request never holds the decoded metadata of a whole cluster. */
 import { MAX_PAGE_SIZE, readAllPages, v1 } from '@barnabas/protocol';
 import type { PageRequest } from '@barnabas/protocol';
-import type { AdminPorts } from '../requests/request-handler.js';
+import type { AdminPorts } from './request-handler.js';
 
 type Ports = Pick<AdminPorts, 'channel' | 'cluster'>;
 
