@@ -39,8 +39,10 @@ export const STALL_BUGS: readonly (ClusterBug & { readonly episode: Episode })[]
     description: 'a controller reports a disk as hung although it responds',
     caughtBy: ['hung-disk-report'],
     episode: 'hung broker',
-    controller: ({ cluster }) => {
-      cluster.stalledDisks.hungDisksOf = () => [{ directory: 'logs', isHung: true, stalledMs: 0, topics: [] }];
+    controller: ({ cluster: { stalledDisks } }) => {
+      const hungDisksOf = stalledDisks.hungDisksOf.bind(stalledDisks);
+      const responsive = { directory: 'logs', isHung: true, stalledMs: 0, topics: [] };
+      stalledDisks.hungDisksOf = (id) => [...hungDisksOf(id), responsive];
     },
   },
   {
