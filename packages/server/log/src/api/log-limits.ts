@@ -57,7 +57,8 @@ export const DEFAULT_LOG_LIMITS: LogLimits = Object.freeze({
   minValueFileBytes: 8 * 1024 + 1,
   journalBytes: 128 * MiB,
   maxJournaledBytes: 8 * 1024,
-  sharing: { minValueBytes: 8 * 1024 + 1, minWriteBytes: 64 * 1024, minFileBytes: MiB },
+  // A full batch of a Kafka producer qualifies. For smaller ones, the second sync costs more than the second write.
+  sharing: { minValueBytes: 12 * 1024, minWriteBytes: 64 * 1024, minFileBytes: MiB },
   minJournaledWrites: 5,
   maxUnstableBytes: 8 * MiB,
   producerIdExpirationMs: 24 * 3_600_000,
