@@ -159,7 +159,8 @@ test('a gRPC target replies to requests, and a reply that is too large does not 
     if (text === 'missing') respond({ code: grpc.status.NOT_FOUND, details: 'no such ordér' });
     else if (text === 'busy' && attempt === '1') respond({ code: grpc.status.UNAVAILABLE });
     else if (text === 'huge') respond(null, Buffer.alloc(2_000_000));
-    else respond(null, Buffer.from(`${text} ${Number(call.getDeadline()) - Date.now() <= 20_000}`));
+    // The caller's 20 s, by its estimate of the cluster's clock, and not the target's 30 s.
+    else respond(null, Buffer.from(`${text} ${Number(call.getDeadline()) - Date.now() <= 21_000}`));
   };
   await subscribe('echo', { url: `grpc://127.0.0.1:${port}/test.Echo/Call` });
   await untilState('echo', 'TARGET_DOWN');
