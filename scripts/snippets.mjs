@@ -28,7 +28,6 @@ const INSTALLS = /^pip install /;
 /** Commands that another suite runs. */
 const SKIPPED = [
   [/^npm test/, 'npm test runs the tests'],
-  [/^(clone=|mkdir \.\.\/shop|npm install "git|npx --no|ls node_modules)/, 'npm run suite -- packages runs it'],
   [/^cd examples\/clients\/typescript|^node examples\/clients\/typescript/, 'npm run suite -- interop runs it'],
   [/durable-calls\/(target|server)/, 'npm run suite -- durable-calls runs it'],
   [/mvn |cargo |ruby|cmake |^build\/|worker|exactly[-_]once/, 'npm run suite -- interop runs it'],
