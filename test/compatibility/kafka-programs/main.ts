@@ -22,6 +22,7 @@ import { workTogether } from './queues.js';
 import { moveReplicas } from './replicas.js';
 import { restartMembers } from './static-member-restarts.js';
 import { rewindOffsets } from './offset-rewinds.js';
+import { runSpringBoot } from './spring-boot.js';
 import { countWords } from './streams.js';
 import { copyTopics } from './mirror-maker.js';
 import { useStreamsTool } from './streams-tool.js';
@@ -49,6 +50,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   queues: workTogether,
   'mirror-maker': copyTopics,
   flink: runFlinkJob,
+  'spring-boot': runSpringBoot,
   tools: useTools,
   answers: (_, step) => compareResponses(step),
   replicas: (_, step) => moveReplicas(step),
