@@ -1,4 +1,4 @@
-// `npm run suite -- injected-bugs`: checks that the simulator catches each injected bug (docs/simulation.md).
+// `npm run suite -- injected-bugs`: checks that the simulator catches each injected bug (CONTRIBUTING.md).
 //
 //   [JEST OPTIONS]                            run each bug with its recorded seed
 //   --update-seeds [NAME...] [--max-seeds N]  replace the stale seeds, of all bugs or of these scenarios and bugs

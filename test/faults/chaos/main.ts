@@ -1,8 +1,8 @@
 /**
  * `npm run suite -- chaos --minutes N --seed S`: runs a multi-process cluster with writers, readers and a seeded fault
- * plan. Then heals all faults, reads every partition from the beginning, and checks the history. docs/testing-chaos.md
- * explains the output. Exits with status 1 at the first anomaly that the API does not document, and keeps the data and
- * logs.
+ * plan. Then heals all faults, reads every partition from the beginning, and checks the history.
+ * test/faults/README.md explains the output. Exits with status 1 at the first anomaly that the API does not document,
+ * and keeps the data and logs.
  */
 import { parseArgs } from 'node:util';
 import { chosenFaults, endWith, helpOf, positive, runOptions, settingsOf } from '../../support/suite-helpers.js';

@@ -2,7 +2,7 @@
  * `npm run suite -- exactly-once --minutes N --seed S`: programs in several languages read a topic, process its
  * records, and write to another topic in transactions, while brokers, coordinators, gateways and the programs
  * themselves are killed, paused and isolated. At the end, each input must have exactly one committed output.
- * docs/testing-chaos.md explains the output. Exits with status 1 at the first anomaly, and keeps the data and logs.
+ * test/faults/README.md explains the output. Exits with status 1 at the first anomaly, and keeps the data and logs.
  */
 import { parseArgs } from 'node:util';
 import { describe } from '../chaos/plan.js';

@@ -1,7 +1,7 @@
 /**
  * `npm run suite -- groups --minutes N --seed S`: runs members of one group in several languages while members,
  * gateways and brokers are killed, paused and isolated. Then heals all faults and checks the history.
- * docs/testing-chaos.md explains the output. Exits with status 1 at the first anomaly, and keeps the data and logs.
+ * test/faults/README.md explains the output. Exits with status 1 at the first anomaly, and keeps the data and logs.
  */
 import { parseArgs } from 'node:util';
 import { describe } from '../chaos/plan.js';
