@@ -1,13 +1,16 @@
 /**
  * Reads the password hashes of users. No RPC returns them; only nodes receive them, through the metadata log. This
- * process therefore joins the cluster briefly as a gateway that serves no clients, or reads a broker's copy of the
- * metadata.
+ * process therefore follows that log briefly with a node's credentials, or reads a broker's copy of the metadata. It
+ * starts no node, which would open the ports of the one whose configuration it borrows.
  */
-import { messageOf, silentLogger } from '@barnabas/common';
-import { loadYaml } from '@barnabas/common/node';
+import { assert, messageOf, silentLogger } from '@barnabas/common';
+import { loadYaml, systemRandom, systemTimers } from '@barnabas/common/node';
 import type { Admin } from '@barnabas/client';
-import type { MetadataSource } from '@barnabas/metadata';
-import { readMetadataCopies, startNode } from '@barnabas/node';
+import { isLoaded } from '@barnabas/metadata';
+import type { MetadataImage } from '@barnabas/metadata';
+import { ControllerDirectory, MetadataFollower } from '@barnabas/metadata/follower';
+import { readMetadataCopies, readNodeConfig, withNodeConnectors } from '@barnabas/node';
+import type { Connector } from '@barnabas/rpc';
 import { CliError } from '@barnabas/common/exit';
 
 const TIMEOUT_MS = 20_000;
@@ -18,36 +21,48 @@ export async function usersFromMetadataLog(
   dataDir: string,
 ): Promise<Record<string, Record<string, string>>> {
   // Unlike DescribeQuorum, this works without a quorum, and a single controller is enough to follow.
-  const { controllers: voters } = await admin.describeCluster();
-  const controllers = voters.map(({ address }) => address);
-  let source: MetadataSource | undefined;
+  const { clusterId, controllers: voters } = await admin.describeCluster();
+  const addresses = voters.map(({ address }) => address);
   try {
-    const node = await startNode({
+    const config = await readNodeConfig({
       roles: ['gateway'],
+      layers: [
+        ...(configFile === undefined ? [] : [loadYaml(configFile)]),
+        { source: 'flag', values: { 'controller.quorum.bootstrap.servers': addresses.join(',') } },
+      ],
       dataDir,
-      logger: silentLogger,
-      layers: configFile === undefined ? [] : [loadYaml(configFile)],
-      config: {
-        'controller.quorum.bootstrap.servers': controllers.join(','),
-        'gateway.listeners': 'BACKUP://127.0.0.1:0',
-        'http.host': '127.0.0.1',
-        'http.port': 0,
-      },
-      signal: AbortSignal.timeout(TIMEOUT_MS),
-      onMetadata: (followed) => (source = followed),
+      stored: undefined,
+      newClusterId: () => clusterId,
     });
-    const users = [...(source?.image.configs.users ?? [])].map(([name, credentials]) => [
-      name,
-      Object.fromEntries(credentials),
-    ]);
-    await node.stop(1_000);
-    return Object.fromEntries(users) as Record<string, Record<string, string>>;
+    assert(config.gateway !== undefined, 'the configuration was read for a gateway');
+    const directory = ControllerDirectory.of(config.gateway);
+    return usersIn(await withNodeConnectors(config, ({ controllers }) => loadImage(controllers, directory, clusterId)));
   } catch (error) {
     const reason = messageOf(error);
     throw new CliError(
-      `Cannot copy users, because this machine cannot connect to the controllers as a node (${controllers.join(', ')}: ${reason}). Use --node-config with a gateway's configuration, --users-from with a broker's data directory, or --no-users.`,
+      `Cannot copy users, because this machine cannot connect to the controllers as a node (${addresses.join(', ')}: ${reason}). Use --node-config with a gateway's configuration, --users-from with a broker's data directory, or --no-users.`,
     );
   }
+}
+
+async function loadImage(
+  connector: Connector,
+  controllers: ControllerDirectory,
+  clusterId: string,
+): Promise<MetadataImage> {
+  const environment = { timers: systemTimers, random: systemRandom, logger: silentLogger };
+  const follower = new MetadataFollower({ connector, controllers, nodeId: -1, clusterId, ...environment });
+  follower.start();
+  try {
+    if (await Promise.race([follower.failed, follower.waitFor(isLoaded, TIMEOUT_MS)])) return follower.image;
+    throw new Error(`no metadata arrived within ${TIMEOUT_MS / 1_000} s`);
+  } finally {
+    follower.stop();
+  }
+}
+
+function usersIn({ configs }: MetadataImage): Record<string, Record<string, string>> {
+  return Object.fromEntries([...configs.users].map(([name, credentials]) => [name, Object.fromEntries(credentials)]));
 }
 
 export async function copiedUsers(
@@ -67,7 +82,5 @@ export async function copiedUsers(
       problems[0] ?? `${location} has no metadata of cluster ${clusterId}. Specify a broker's data directory.`,
     );
   }
-  return Object.fromEntries(
-    [...newest.configs.users].map(([name, credentials]) => [name, Object.fromEntries(credentials)]),
-  );
+  return usersIn(newest);
 }
