@@ -190,7 +190,7 @@ test('the commands in the documentation work as written', async () => {
   await produce();
   const member = await join('billing');
   await member.commit([0, 1].map((partition) => ({ topic: 'clicks', partition, offset: 9 })));
-  const section = page.slice(page.indexOf('## Consumer groups\n'));
+  const section = page.slice(page.indexOf('## Consumer groups\n'), page.indexOf('## Queues\n'));
   const lines = [...section.matchAll(/```sh\n([\s\S]*?)```/g)].flatMap(([, block = '']) => block.trim().split('\n'));
   expect(lines.length).toBeGreaterThan(10);
   const file = path.join(nodes.root, 'before.csv');
