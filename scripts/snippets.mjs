@@ -2,6 +2,7 @@
 // unmodified, against the node that README.md starts. A Linux network namespace keeps the documented ports free.
 // test/integration covers docs/operations.md, and `npm run suite -- packages` covers installation outside the clone.
 //
+// Some guides have only their opening example run.
 // The blocks of docs/client-typescript.md are fragments, so they are only compiled. `-- PAGE ...` selects pages.
 // README.md is always run, since it starts the node.
 //
@@ -17,7 +18,22 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..');
 const scratch = path.join(root, '.cache', 'snippets');
 const python = path.join(scratch, 'python');
 const selectedPages = process.argv.slice(2).filter((item) => item !== '--inside');
-const RUNNABLE_PAGES = ['README.md', 'docs/tutorial.md', 'examples/typescript/README.md', 'examples/clients/README.md'];
+/** Pages that open with a complete example and continue with fragments, and the number of blocks in that example. */
+const OPENING_BLOCKS = new Map([
+  ['docs/processing.md', 1],
+  ['docs/client-go.md', 1],
+  ['docs/typed-values.md', 2],
+  ['docs/filters.md', 1],
+  ['docs/csv.md', 1],
+]);
+const RUNNABLE_PAGES = [
+  'README.md',
+  'docs/tutorial.md',
+  ...OPENING_BLOCKS.keys(),
+  'examples/typescript/README.md',
+  'examples/clients/README.md',
+];
+const runnableBlocksOf = (page) => blocksOf(page).slice(0, OPENING_BLOCKS.get(page));
 const FRAGMENTS_PAGE = 'docs/client-typescript.md';
 const PAGES = RUNNABLE_PAGES.filter(
   (page) => page === 'README.md' || selectedPages.length === 0 || selectedPages.includes(page),
@@ -160,12 +176,14 @@ async function runInNamespace() {
   spawnSync('mount', ['-t', 'tmpfs', 'tmpfs', path.join(root, 'data')], { stdio: 'inherit' });
   let node;
   for (const page of PAGES) {
-    let shell = '';
-    for (const [index, { language, text }] of blocksOf(page).entries()) {
+    // The guides assume the PATH that the README sets.
+    let shell = OPENING_BLOCKS.has(page) ? 'export PATH="$PWD/bin:$PATH"\n' : '';
+    for (const [index, { language, text }] of runnableBlocksOf(page).entries()) {
       if (['ts', 'python', 'go'].includes(language)) {
         const name = `${page}, block ${index + 1}`;
         const command = programOf(language, text, name.replaceAll(/\W+/g, '-'));
-        await run(`${name}: a program in ${language}`, command, { isLongRunning: /for await|\.run\(/.test(text) });
+        const isLongRunning = /for await|\.run\(|for record in .*group=/.test(text);
+        await run(`${name}: a program in ${language}`, command, { isLongRunning });
       }
       if (language !== 'sh') continue;
       for (const line of linesOf(text)) {
@@ -200,7 +218,7 @@ else {
     process.exitCode = 1;
   } else {
     if (!fs.existsSync(python)) spawnSync('python3', ['-m', 'venv', python], { stdio: 'inherit' });
-    const installs = PAGES.flatMap(blocksOf).filter(({ language }) => language === 'sh');
+    const installs = PAGES.flatMap(runnableBlocksOf).filter(({ language }) => language === 'sh');
     for (const line of new Set(installs.flatMap(({ text }) => linesOf(text)).filter((item) => INSTALLS.test(item))))
       await run(line, line);
     const self = [process.execPath, fileURLToPath(import.meta.url), '--inside', ...selectedPages];

@@ -141,7 +141,17 @@ const untimed = {
   },
   snippets: {
     run: 'suite snippets',
-    feature: ['README.md', 'docs/tutorial.md', 'docs/client-typescript.md', 'examples/typescript'],
+    feature: [
+      'README.md',
+      'docs/tutorial.md',
+      'docs/processing.md',
+      'docs/client-go.md',
+      'docs/typed-values.md',
+      'docs/filters.md',
+      'docs/csv.md',
+      'docs/client-typescript.md',
+      'examples/typescript',
+    ],
   },
   fuzz: {
     run: 'suite fuzz --seed 1 --cases 100 --max-cpu-ms 8000 --inject-bugs',
