@@ -1,6 +1,6 @@
 /**
  * `npm run suite -- k8s:cluster`: operates the chart on a real Kubernetes cluster under continuous load, with TLS,
- * passwords and ACLs, in its own namespaces at the restricted Pod Security level. See `--help` and k8s/README.md.
+ * passwords and ACLs, in its own namespaces at the restricted Pod Security level. See `--help` and README.md.
  */
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
