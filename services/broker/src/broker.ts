@@ -293,6 +293,7 @@ class Broker implements Role {
         this.#fail,
         this.#subscribe.handler,
         this.#joinTransaction,
+        timers,
       ),
       ...transactionServices(
         () => (this.#isServing ? this.#node?.transactions : undefined),

@@ -233,7 +233,8 @@ export class GroupRunner implements Runner {
    * members.
    */
   #notifyWaiting(): void {
-    if (this.#isNotifying || this.#due.length === 0) return;
+    // While the timer works through a backlog, requests must not add to their own turn.
+    if (this.#isNotifying || this.#notifyTimer !== undefined || this.#due.length === 0) return;
     this.#isNotifying = true;
     try {
       for (let notified = 0; notified < NOTIFICATIONS_PER_TURN; notified++) {
@@ -248,7 +249,7 @@ export class GroupRunner implements Runner {
     } finally {
       this.#isNotifying = false;
     }
-    this.#notifyTimer ??= this.options.timers.after(0, () => {
+    this.#notifyTimer = this.options.timers.after(0, () => {
       this.#notifyTimer = undefined;
       this.#runtime.guarded(() => this.#notifyWaiting());
     });

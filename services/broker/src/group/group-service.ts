@@ -1,8 +1,9 @@
 /** Assembles the broker's barnabas.v1.GroupService from the individual handlers. */
-import type { InvariantError } from '@barnabas/common';
+import type { InvariantError, Timers } from '@barnabas/common';
 import { service } from '@barnabas/rpc';
-import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
+import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { ServedGroupService } from '@barnabas/api/subscribe';
+import { TurnGate } from '../coordinator/turn-gate.js';
 import type { GroupCoordinator } from './group-coordinator.js';
 import { commitOffsets } from './handlers/commit-offsets.js';
 import type { JoinTransaction } from './handlers/commit-offsets.js';
@@ -29,27 +30,40 @@ export function groupService(
   onFault: (fault: InvariantError) => void,
   subscribe: SubscribeHandler,
   join: JoinTransaction,
+  timers: Timers,
 ): ServiceRegistration {
   const now = (): GroupCoordinator => {
     const current = coordinator();
     if (current !== undefined) return current;
     throw notServingError();
   };
+  const [requests, responses] = [new TurnGate(timers), new TurnGate(timers)];
+  /** For the calls that every member of a group makes. */
+  const paced =
+    <Q, R>(handle: (request: Q, coordinator: GroupCoordinator, context: CallContext) => Promise<R>) =>
+    async (request: Q, context: CallContext): Promise<R> => {
+      const requestTurn = requests.enter();
+      if (requestTurn !== undefined) await requestTurn;
+      const response = await handle(request, now(), context);
+      const responseTurn = responses.enter();
+      if (responseTurn !== undefined) await responseTurn;
+      return response;
+    };
   const handlers: Handlers<typeof ServedGroupService> = {
     subscribe,
-    consumerGroupHeartbeat: async (request, context) => consumerGroupHeartbeat(request, now(), context),
-    commitOffsets: async (request) => commitOffsets(request, now(), join),
-    fetchOffsets: async (request) => fetchOffsets(request, now()),
+    consumerGroupHeartbeat: paced(consumerGroupHeartbeat),
+    commitOffsets: paced((request, current) => commitOffsets(request, current, join)),
+    fetchOffsets: paced(fetchOffsets),
     deleteOffsets: async (request) => deleteOffsets(request, now()),
     listGroups: async (request) => listGroups(request, now()),
     describeGroups: async (request) => describeGroups(request, now()),
     deleteGroups: async (request) => deleteGroups(request, now()),
     findCoordinator: async (request) => findCoordinator(request, now()),
-    joinGroup: async (request, context) => joinGroup(request, now(), context),
-    syncGroup: async (request, context) => syncGroup(request, now(), context),
-    heartbeat: async (request) => classicHeartbeat(request, now()),
-    leaveGroup: async (request) => leaveGroup(request, now()),
-    streamsGroupHeartbeat: async (request, context) => streamsGroupHeartbeat(request, now(), context),
+    joinGroup: paced(joinGroup),
+    syncGroup: paced(syncGroup),
+    heartbeat: paced(classicHeartbeat),
+    leaveGroup: paced(leaveGroup),
+    streamsGroupHeartbeat: paced(streamsGroupHeartbeat),
     describeStreamsGroups: async (request) => describeStreamsGroups(request, now()),
   };
   return service(ServedGroupService, handlers, onFault);

@@ -69,6 +69,7 @@ const REVOKING_GENERATION = 0;
 const NO_ASSIGNMENT: Assignment = { version: 0, partitions: [] };
 /** After this long without contact, the coordinator has removed a member, whatever its session timeout. */
 const MEMBER_EXPIRY_MS = 3_600_000;
+const SWEEP_INTERVAL_MS = 1_000;
 /** Partitions that other members have revoked meanwhile arrive immediately in a further assignment. */
 const MAX_ROUNDS = 3;
 /** The interval at which a new member polls for partitions that other members revoke. */
@@ -76,6 +77,7 @@ const POLL_INTERVAL_MS = 250;
 
 export class GroupMembers {
   readonly #members = new Map<string, GroupMember>();
+  #sweptAtMs = -Infinity;
   /** Includes the members with client-side assignment. */
   readonly protocols = new JoinedProtocols();
   readonly pending: PendingMembers;
@@ -237,7 +239,10 @@ export class GroupMembers {
 
   #keep(member: GroupMember): void {
     const now = this.clock.monotonic();
-    for (const [id, { seenAtMs }] of this.#members) if (now - seenAtMs > MEMBER_EXPIRY_MS) this.#members.delete(id);
+    if (now - this.#sweptAtMs >= SWEEP_INTERVAL_MS) {
+      this.#sweptAtMs = now;
+      for (const [id, { seenAtMs }] of this.#members) if (now - seenAtMs > MEMBER_EXPIRY_MS) this.#members.delete(id);
+    }
     this.#members.set(memberKeyOf(member), member);
   }
 

@@ -52,6 +52,7 @@ export const shareHeartbeat: RequestHandler<typeof KEYS.shareGroupHeartbeat, Sha
   ports.shareMembers.heartbeat(ports.channel, request);
 
 export class ShareMembers {
+  /** In the order of their latest heartbeats. */
   readonly #members = new Map<string, Member>();
   /** The share sessions of all connections (share-sessions.ts). */
   readonly sessions = new Map<string, ShareSession>();
@@ -80,7 +81,7 @@ export class ShareMembers {
       }
       const known = this.#recordHeartbeat(idOf(groupId, memberId), epoch, subscribedTopicNames);
       const topicPartitions = await assignedTo(known.topics, channel);
-      const assignment = JSON.stringify(topicPartitions);
+      const assignment = JSON.stringify(topicPartitions.map(({ topicId, partitions }) => [topicId, partitions.length]));
       const hasChanged = assignment !== known.assignment;
       if (hasChanged) known.epoch += 1;
       known.assignment = assignment;
@@ -104,7 +105,8 @@ export class ShareMembers {
   #recordHeartbeat(id: string, epoch: number, topics: readonly string[] | null): Member {
     const now = this.clock.monotonic();
     for (const [other, { seenAtMs }] of this.#members) {
-      if (now - seenAtMs > this.pace.sessionTimeoutMs) this.#members.delete(other);
+      if (now - seenAtMs <= this.pace.sessionTimeoutMs) break;
+      this.#members.delete(other);
     }
     if (epoch === JOINING) {
       if (topics === null)
@@ -125,6 +127,8 @@ export class ShareMembers {
     if (epoch !== member.epoch) member.assignment = '';
     if (topics !== null) member.topics = topics;
     member.seenAtMs = now;
+    this.#members.delete(id);
+    this.#members.set(id, member);
     return member;
   }
 }

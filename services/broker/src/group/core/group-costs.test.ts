@@ -29,6 +29,18 @@ test('a join wakes only the members of a large group whose partitions move', () 
   expect(coordinator.wakeups.flatMap(({ memberIds }) => memberIds)).toEqual([expect.any(String), 'last']);
 });
 
+test('a few members with many partitions also share one assignment', () => {
+  const coordinator = createCoordinator(2_500);
+  const assignments = jest.spyOn(uniformAssignor, 'assign');
+  const members = Array.from({ length: 10 }, (_, n) => new TestMember(coordinator, `member-${n}`));
+  for (const member of members) member.heartbeat();
+  expect(assignments).toHaveBeenCalledTimes(4);
+  coordinator.advanceInSteps(300);
+  converge(...members);
+  expect(assignments).toHaveBeenCalledTimes(5);
+  expect(members.map(({ owned }) => owned.length)).toEqual(Array(10).fill(250));
+});
+
 describe('a large group', () => {
   function largeGroup(options = {}) {
     const coordinator = createCoordinator(160);

@@ -11,11 +11,14 @@ import { membersOf } from './state/group-image.js';
 import type { GroupImage } from './state/group-image.js';
 
 const MAX_SMALL_GROUP_SIZE = 64;
+/** A group with few members is also large if its members times its partitions reach this. */
+const LARGE_GROUP_WORK = 10_000;
 const MAX_INTERVAL_MS = 1_000;
 const PARTITIONS_PER_MS = 10;
 
 interface Interval {
   readonly groupId: string;
+  readonly partitions: number;
   readonly deadline: number;
 }
 
@@ -34,16 +37,17 @@ export class Rebalances {
 
   /** Whether the group's next assignment waits until `expire` returns the group. */
   isDeferred(group: GroupImage): boolean {
-    return this.#isLarge(group) && this.#intervals.has(group.id);
+    const interval = this.#intervals.get(group.id);
+    return interval !== undefined && this.#isLarge(group, interval.partitions);
   }
 
   /** Called with every new target assignment. The interval starts only if the time is known. */
   assigned(group: GroupImage, partitions: number, nowMs: number | undefined): void {
     const { id: groupId } = group;
     this.#waiting.delete(groupId);
-    if (!this.#isLarge(group) || nowMs === undefined || this.#intervals.has(groupId)) return;
+    if (!this.#isLarge(group, partitions) || nowMs === undefined || this.#intervals.has(groupId)) return;
     const intervalMs = Math.min(MAX_INTERVAL_MS, membersOf(group).size + Math.floor(partitions / PARTITIONS_PER_MS));
-    const interval = { groupId, deadline: nowMs + intervalMs };
+    const interval = { groupId, partitions, deadline: nowMs + intervalMs };
     this.#intervals.set(groupId, interval);
     this.#purgatory.add(interval);
   }
@@ -67,7 +71,8 @@ export class Rebalances {
     return [...new Set(partitions.flatMap((key) => waiting?.get(key) ?? []))].sort();
   }
 
-  #isLarge(group: GroupImage): boolean {
-    return membersOf(group).size > this.maxSmallGroupSize;
+  #isLarge(group: GroupImage, partitions: number): boolean {
+    const { size } = membersOf(group);
+    return size > this.maxSmallGroupSize || size * partitions >= LARGE_GROUP_WORK;
   }
 }

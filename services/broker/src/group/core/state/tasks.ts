@@ -46,9 +46,15 @@ export function compareTasks(one: Task, other: Task): number {
   return one.partition - other.partition;
 }
 
+/** Caches the conversions, because the same record object is used first for planning and then for replay. */
+const keysOf = new WeakMap<v1.StreamsTasks, OwnedPartitions>();
+
 /** Returns task keys with the epochs at which the active tasks were assigned, or 0 if there is no epoch. */
 export function fromTasks(tasks: v1.StreamsTasks | undefined): OwnedPartitions {
+  const existing = tasks && keysOf.get(tasks);
+  if (existing !== undefined) return existing;
   const keys = new Map<TaskKey, number>();
+  if (tasks !== undefined) keysOf.set(tasks, keys);
   for (const role of TASK_ROLES) {
     for (const { subtopologyId, partitions, assignmentEpochs } of tasks?.[role] ?? []) {
       for (const [index, partition] of partitions.entries()) {
