@@ -4,7 +4,6 @@ const { isPatched } = require('./test/support/patches.cjs');
 
 // The AWS SDK must never look for credentials at an instance metadata address during a test.
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
-require('./test/support/with-startup-cache.cjs')();
 
 const SUPPORT = '<rootDir>/test/support/jest';
 const compile = (syntax) => [`${SUPPORT}/transform.cjs`, { syntax, directImports: isPatched }];

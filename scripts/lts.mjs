@@ -5,8 +5,7 @@ import { LTS, nodeOf } from './node-releases.mjs';
 
 const node = nodeOf(LTS);
 const PATH = `${path.dirname(node)}${path.delimiter}${process.env.PATH}`;
-// The start-up cache holds the bytecode of another release.
-const options = { stdio: 'inherit', env: { ...process.env, PATH, NODE_OPTIONS: '', TEST_STARTUP_CACHE: 'off' } };
+const options = { stdio: 'inherit', env: { ...process.env, PATH } };
 const paths = process.argv.length > 2 ? process.argv.slice(2) : ['test/integration/main-paths'];
 spawnSync(node, ['--version'], options);
 process.exitCode = spawnSync(node, ['node_modules/jest/bin/jest.js', ...paths], options).status ?? 1;

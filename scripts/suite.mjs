@@ -3,7 +3,6 @@ import { spawn, spawnSync } from 'node:child_process';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import withStartupCache from '../test/support/with-startup-cache.cjs';
 import { suites, toolsOf } from './suites.mjs';
 import { requireTools } from './tools.cjs';
 
@@ -34,10 +33,6 @@ const setup = spawnSync(process.execPath, ['scripts/setup.mjs'], { cwd: root, st
 if (setup.status !== 0) process.exit(setup.status ?? 1);
 
 if (!options.includes('--help')) requireTools(...(toolsOf[name] ?? []));
-
-// These measure or verify the program exactly as users run it. A smoke run measures nothing.
-const isUnmodified = name === 'packages' || (name in suites.Benchmarks && !options.includes('--smoke'));
-if (!isUnmodified) withStartupCache();
 
 const child = spawn(process.execPath, [...suite[1], ...options], { cwd: root, stdio: 'inherit' });
 // A suite stops its own processes when it is interrupted, so wait for it instead of exiting first.
