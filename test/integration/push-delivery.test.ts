@@ -159,15 +159,16 @@ test('a gRPC target replies to requests, and a reply that is too large does not 
     if (text === 'missing') respond({ code: grpc.status.NOT_FOUND, details: 'no such ordér' });
     else if (text === 'busy' && attempt === '1') respond({ code: grpc.status.UNAVAILABLE });
     else if (text === 'huge') respond(null, Buffer.alloc(2_000_000));
-    // The caller's 20 s, by its estimate of the cluster's clock, and not the target's 30 s.
-    else respond(null, Buffer.from(`${text} ${Number(call.getDeadline()) - Date.now() <= 21_000}`));
+    else respond(null, Buffer.from(`${text} ${Number(call.getDeadline()) - Date.now() <= 20_000}`));
   };
   await subscribe('echo', { url: `grpc://127.0.0.1:${port}/test.Echo/Call` });
   await untilState('echo', 'TARGET_DOWN');
   const server = await startGrpcReceiver(port, handler);
   cleanups.push(() => server.forceShutdown());
+  // A client's estimate of the cluster's clock is ahead by at most the duration of the call that fetched it. A new client
+  // makes that call within its 20 s, so the target never gets more than those.
   const request = async (value: string) =>
-    (await client.queue('echo').request({ value }, { timeoutMs: 20_000 })).value?.toString();
+    (await nodes.client(node).queue('echo').request({ value }, { timeoutMs: 20_000 })).value?.toString();
   expect([await request('hello'), await request('busy')]).toEqual(['hello true', 'busy true']);
   await expect(request('missing')).rejects.toThrow('no such ordér');
   await expect(request('huge')).rejects.toThrow('The target succeeded');
