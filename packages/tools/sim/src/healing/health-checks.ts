@@ -5,7 +5,7 @@
  *   health-missed   a real problem is not reported
  *   health-false    a reported problem is not real
  */
-import { diagnose, summaryFacts } from '@barnabas/client/health';
+import { clusterFacts, diagnose, summaryFacts } from '@barnabas/client/health';
 import type { Finding } from '@barnabas/client/health';
 import { BarnabasError } from '@barnabas/protocol';
 import { ClientProcess } from '../cluster/clients/client-process.js';
@@ -60,8 +60,11 @@ export class HealthChecks {
       await this.#process.scope.delay(quietMs, 'settling');
       if (state !== this.#state()) continue;
       const real = [...(await this.#writeToAll()), ...this.#replicaProblems(), ...this.#brokerProblems()];
-      const findings = diagnose(await summaryFacts(this.#process.client.admin()));
-      if (state === this.#state()) return this.#check(findings, real);
+      const admin = this.#process.client.admin();
+      const diagnoses = [diagnose(await summaryFacts(admin)), diagnose(await clusterFacts(admin))];
+      if (state !== this.#state()) continue;
+      for (const findings of diagnoses) this.#check(findings, real);
+      return;
     }
   }
 
