@@ -10,6 +10,9 @@ export class HealingScans {
   /** The partitions that were reported as unrepairable. Every step checks them again, so that alerts do not flap. */
   unrepairable: readonly { readonly topicId: string; readonly partition: number }[] = [];
 
+  /** Whether the latest step ran out of budget while it searched for partitions to repair. */
+  isRepairUnfinished = false;
+
   constructor(
     readonly repair = new RotatingScan(),
     readonly spread = new RotatingScan(),
@@ -51,6 +54,11 @@ class RotatingScan {
         yield { topic, number, partition };
       }
     }
+  }
+
+  /** Whether the latest scan has used up its budget. */
+  get isExhausted(): boolean {
+    return this.#budget < 0;
   }
 
   copy(): RotatingScan {

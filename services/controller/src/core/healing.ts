@@ -112,6 +112,7 @@ class Step {
 
   decide(): Decision<HealingStep> {
     const hold = this.#hold();
+    this.#scans.isRepairUnfinished = false;
     if (hold === undefined) {
       this.#repair();
       // The other moves are optional, so they give way to repairs and to an operator's reassignments.
@@ -217,6 +218,7 @@ class Step {
       scans.repair.charge(SEARCH_COST);
     };
     for (const partitionRef of scans.repair.partitions(topics)) consider(partitionRef);
+    scans.isRepairUnfinished = scans.repair.isExhausted;
     // These must not wait for the scan to come by.
     const known = this.#partitionsOf([...this.#moves.values(), ...scans.unrepairable]);
     for (const partitionRef of [...known, ...this.#mostEndangered(topics)]) consider(partitionRef);

@@ -83,7 +83,7 @@ export class Healer {
 
   #arm(): void {
     const { environment, image, settings } = this.options;
-    const isBusy = healingMovesOf(image()).moves.length > 0;
+    const isBusy = healingMovesOf(image()).moves.length > 0 || this.history.scans.isRepairUnfinished;
     const pauseMs = Math.min(isBusy ? BUSY_STEP_MS : IDLE_STEP_MS, settings.delayMs / 10);
     this.#timer = environment.timers.after(Math.max(pauseMs, PAUSE_FACTOR * this.#stepMs), () => void this.#step());
   }
