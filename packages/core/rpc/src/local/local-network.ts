@@ -5,7 +5,7 @@
  *
  * Messages are passed by reference, so neither side may modify one after sending it (types.ts, RPC4).
  */
-import { assert, silentLogger } from '@barnabas/common';
+import { assert, KiB, silentLogger } from '@barnabas/common';
 import type { Logger, MemoryBudget, Timers } from '@barnabas/common';
 import { systemTimers } from '@barnabas/common/system';
 import { BarnabasError } from '@barnabas/protocol';
@@ -26,6 +26,9 @@ import { LOCAL_PEER } from '../types.js';
 import type { FaultListener, ServerInterceptor, StreamMemory } from '../types.js';
 import { DeliveryQueue, estimateBytes } from './delivery-queue.js';
 import { localPair } from './local-stream.js';
+
+/** A response of this size ends the turn, or a caller would read all pages of a long list in one. */
+const LARGE_RESPONSE_BYTES = 64 * KiB;
 
 export interface LocalServeOptions {
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
@@ -110,8 +113,10 @@ export class LocalEndpoint {
         route
           .unary(() => request, contextOf(call, cancellation, this.#callers, this.#givesMessages))
           .then((response) => {
-            this.#checkSize(response);
-            resolve(response);
+            const bytes = estimateBytes(response);
+            this.#checkSize(response, bytes);
+            if (bytes < LARGE_RESPONSE_BYTES) resolve(response);
+            else setImmediate(resolve, response);
           })
           .catch((error: unknown) => reject(route.classify(error)))
           .finally(release);
