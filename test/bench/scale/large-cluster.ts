@@ -83,17 +83,16 @@ async function runSteps({ nodes, standIns, connector, startGateway }: Cluster, s
 
   const before = await standIns.quorum();
   const metadata = connector.channel(gateway.address).client(v1.MetadataServiceDefinition);
+  const names = [...Array.from({ length: topics }, (_, index) => topicName(index)), 'large'];
   let checked = 0;
   await nodes.measure('a zone is lost', 'controller', () => {
     standIns.silentRacks.add(LOST_RACK);
     return nodes.waitFor('all partitions to have leaders in the other zones', async () => {
-      for (; checked < topics; checked += PER_TOPIC) {
-        const names = Array.from({ length: Math.min(PER_TOPIC, topics - checked) }, (_, index) =>
-          topicName(checked + index),
-        );
-        const response = await metadata.getMetadata(v1.GetMetadataRequest.create({ topics: names }));
+      for (; checked < names.length; checked += PER_TOPIC) {
+        const request = v1.GetMetadataRequest.create({ topics: names.slice(checked, checked + PER_TOPIC) });
+        const response = await metadata.getMetadata(request);
+        if (response.topics.some(({ error }) => error !== undefined)) throw new Error('The gateway lacks topics.');
         const leaders = response.topics.flatMap(({ partitions }) => partitions.map(({ leader }) => leader));
-        if (leaders.length !== names.length * PER_TOPIC) throw new Error('The gateway lacks partitions.');
         if (leaders.some((leader) => leader < 0 || rackOf(leader) === LOST_RACK)) return false;
       }
       return true;
@@ -105,8 +104,9 @@ async function runSteps({ nodes, standIns, connector, startGateway }: Cluster, s
 
   await nodes.kill(`controller-${after.id}`);
   await nodes.measure('the active controller fails', 'controller', async () => {
+    let attempt = 0;
     const isCreated = () =>
-      create([`after-failover-${checked++}`], 12).then(
+      create([`after-failover-${attempt++}`], 12).then(
         () => true,
         () => false,
       );

@@ -27,7 +27,9 @@ class Member {
           ? { subscription: { topics: [TOPIC] }, rebalanceTimeoutMs: 300_000 }
           : { owned: { partitions: [...this.owned], appliedVersion }, maxWaitMs: SESSION_MS };
       const request = { groupId: 'large', memberId, memberEpoch, incarnation: 1, ...state };
-      const response = await groups.consumerGroupHeartbeat(v1.ConsumerGroupHeartbeatRequest.create(request));
+      const response = await groups.consumerGroupHeartbeat(v1.ConsumerGroupHeartbeatRequest.create(request), {
+        timeoutMs: SESSION_MS,
+      });
       if (response.error !== undefined) {
         if (!errorFromProto(response.error).retriable) throw errorFromProto(response.error);
         await sleep(100);
@@ -44,8 +46,12 @@ export async function measureLargeGroup(nodes: ProbedNodes, count: number): Prom
   const ports = ['--port', '--broker-port', '--controller-port'].flatMap((option) => [option, '0']);
   const address = await nodes.start('node', ports, { 'group.consumer.session.timeout.ms': SESSION_MS });
   const client = new BarnabasClient({ bootstrap: address });
-  await client.admin().createTopics([{ name: TOPIC, partitions: 2 * count }]);
-  await client.close();
+  await nodes
+    .measure(`a topic of ${2 * count} partitions`, 'node', async () => {
+      await client.admin().createTopics([{ name: TOPIC, partitions: 2 * count }]);
+      await client.admin().describeReplicas({ topics: [{ topic: TOPIC }] });
+    })
+    .finally(() => client.close());
   const connectors: Connector[] = [];
   const members: Member[] = [];
   let failure: Error | undefined;
@@ -53,7 +59,9 @@ export async function measureLargeGroup(nodes: ProbedNodes, count: number): Prom
     nodes.waitFor('a balanced assignment', () => {
       if (failure !== undefined) throw failure;
       const loads = running.map(({ owned }) => owned.length);
-      return loads.reduce((sum, load) => sum + load) === 2 * count && Math.max(...loads) - Math.min(...loads) <= 1;
+      if (loads.reduce((sum, load) => sum + load, 0) !== 2 * count) return false;
+      const distinct = new Set(running.flatMap(({ owned }) => owned.map(({ partition }) => partition)));
+      return distinct.size === 2 * count && Math.max(...loads) - Math.min(...loads) <= 1;
     });
   try {
     await nodes.measure(`${count} members join`, 'node', async () => {
