@@ -10,15 +10,21 @@ let node: SecuredNode;
 beforeAll(async () => {
   node = await SecuredNode.start();
   const admin = node.client().admin();
-  const ops = (['TOPIC', 'GROUP'] as const).flatMap((resourceType) =>
+  const ops = (['TOPIC', 'GROUP', 'TRANSACTIONAL_ID'] as const).flatMap((resourceType) =>
     OPEN.map((resourceName) => {
       const rule = { resourceType, resourceName, principal: 'User:ann', host: '*' };
-      return { key: ruleKey({ ...rule, patternType: 'LITERAL', operation: 'DESCRIBE' }), value: 'ALLOW' };
+      return { key: ruleKey({ ...rule, patternType: 'PREFIXED', operation: 'DESCRIBE' }), value: 'ALLOW' };
     }),
   );
   await admin.incrementalAlterConfigs([{ resource: { type: 'acl', name: '' }, ops }]);
   await admin.createTopics(NAMES.map((name) => ({ name, partitions: 2 })));
   for (const name of NAMES) await admin.alterGroupOffsets(name, [{ topic: name, partition: 0, offset: 0 }]);
+  for (const name of NAMES) await admin.shareGroups().alterConfig(`${name}.share`, { deliveryCountLimit: 3 });
+  const transactions = node.channel(basic('admin'), 'gateway').client(v1.TransactionServiceDefinition);
+  for (const transactionalId of NAMES)
+    await transactions.initTransactions(
+      v1.InitTransactionsRequest.create({ transactionalId, transactionTimeoutMs: 60_000 }),
+    );
 });
 afterAll(() => node.stop());
 
@@ -48,5 +54,26 @@ describe.each(['gateway', 'broker'] as const)('at a %s', (role) => {
     expect([first.groups.map(({ groupId }) => groupId), first.nextPageToken]).toEqual([['b-open', 'd-open'], 'd-open']);
     const last = await client.listGroups({ states: [], pageSize: 2, pageToken: first.nextPageToken });
     expect([last.groups.map(({ groupId }) => groupId), last.nextPageToken]).toEqual([['e-open'], undefined]);
+  });
+
+  test('pages of share groups and their tokens name only visible groups', async () => {
+    const client = node.channel(basic('ann'), role).client(v1.ShareServiceDefinition);
+    const first = await client.listShareGroups({ pageSize: 2 });
+    const last = await client.listShareGroups({ pageSize: 2, pageToken: first.nextPageToken });
+    expect([first, last]).toMatchObject([
+      { groups: [{ groupId: 'b-open.share' }, { groupId: 'd-open.share' }], nextPageToken: 'd-open.share' },
+      { groups: [{ groupId: 'e-open.share' }], nextPageToken: undefined },
+    ]);
+  });
+
+  test('pages of transactions and their tokens name only visible ids', async () => {
+    const client = node.channel(basic('ann'), role).client(v1.TransactionServiceDefinition);
+    const page = (pageToken?: string) =>
+      client.listTransactions(v1.ListTransactionsRequest.create({ pageSize: 2, pageToken }));
+    const first = await page();
+    expect([first, await page(first.nextPageToken)]).toMatchObject([
+      { transactions: [{ transactionalId: 'b-open' }, { transactionalId: 'd-open' }], nextPageToken: 'd-open' },
+      { transactions: [{ transactionalId: 'e-open' }], nextPageToken: undefined },
+    ]);
   });
 });

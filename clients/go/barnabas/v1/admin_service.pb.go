@@ -2748,7 +2748,11 @@ func (x *TopicPartitions) GetPartitions() []int32 {
 type ListPartitionReassignmentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions to report on; empty means all.
-	Topics        []*TopicPartitions `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	Topics []*TopicPartitions `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	// Requests one page, of at most this many partitions (10,000 at most). Absent or 0 for the whole list.
+	PageSize *int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3,oneof" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous page. Absent for the first page.
+	PageToken     *string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3,oneof" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2790,11 +2794,27 @@ func (x *ListPartitionReassignmentsRequest) GetTopics() []*TopicPartitions {
 	return nil
 }
 
+func (x *ListPartitionReassignmentsRequest) GetPageSize() int32 {
+	if x != nil && x.PageSize != nil {
+		return *x.PageSize
+	}
+	return 0
+}
+
+func (x *ListPartitionReassignmentsRequest) GetPageToken() string {
+	if x != nil && x.PageToken != nil {
+		return *x.PageToken
+	}
+	return ""
+}
+
 // The ongoing reassignments.
 type ListPartitionReassignmentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by topic and partition.
 	Reassignments []*OngoingReassignment `protobuf:"bytes,1,rep,name=reassignments,proto3" json:"reassignments,omitempty"`
+	// Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list.
+	NextPageToken *string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3,oneof" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2834,6 +2854,13 @@ func (x *ListPartitionReassignmentsResponse) GetReassignments() []*OngoingReassi
 		return x.Reassignments
 	}
 	return nil
+}
+
+func (x *ListPartitionReassignmentsResponse) GetNextPageToken() string {
+	if x != nil && x.NextPageToken != nil {
+		return *x.NextPageToken
+	}
+	return ""
 }
 
 // An ongoing reassignment.
@@ -8279,11 +8306,19 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\x05R\n" +
-	"partitions\"Y\n" +
+	"partitions\"\xbc\x01\n" +
 	"!ListPartitionReassignmentsRequest\x124\n" +
-	"\x06topics\x18\x01 \x03(\v2\x1c.barnabas.v1.TopicPartitionsR\x06topics\"l\n" +
+	"\x06topics\x18\x01 \x03(\v2\x1c.barnabas.v1.TopicPartitionsR\x06topics\x12 \n" +
+	"\tpage_size\x18\x02 \x01(\x05H\x00R\bpageSize\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tH\x01R\tpageToken\x88\x01\x01B\f\n" +
+	"\n" +
+	"_page_sizeB\r\n" +
+	"\v_page_token\"\xad\x01\n" +
 	"\"ListPartitionReassignmentsResponse\x12F\n" +
-	"\rreassignments\x18\x01 \x03(\v2 .barnabas.v1.OngoingReassignmentR\rreassignments\"\xbb\x01\n" +
+	"\rreassignments\x18\x01 \x03(\v2 .barnabas.v1.OngoingReassignmentR\rreassignments\x12+\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tH\x00R\rnextPageToken\x88\x01\x01B\x12\n" +
+	"\x10_next_page_token\"\xbb\x01\n" +
 	"\x13OngoingReassignment\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +
@@ -9117,6 +9152,8 @@ func file_barnabas_v1_admin_service_proto_init() {
 	file_barnabas_v1_admin_service_proto_msgTypes[27].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[29].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[31].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[34].OneofWrappers = []any{}
+	file_barnabas_v1_admin_service_proto_msgTypes[35].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[38].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[39].OneofWrappers = []any{}
 	file_barnabas_v1_admin_service_proto_msgTypes[42].OneofWrappers = []any{}

@@ -1346,6 +1346,10 @@ type ListShareGroupsRequest struct {
 	WithTotals *bool `protobuf:"varint,1,opt,name=with_totals,json=withTotals,proto3,oneof" json:"with_totals,omitempty"`
 	// With `with_totals`: report them only for this group. Default: for all groups.
 	TotalsGroupId *string `protobuf:"bytes,2,opt,name=totals_group_id,json=totalsGroupId,proto3,oneof" json:"totals_group_id,omitempty"`
+	// Requests one page, of at most this many groups (10,000 at most). Absent or 0 for the whole list.
+	PageSize *int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3,oneof" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous page. Absent for the first page.
+	PageToken     *string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3,oneof" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1394,13 +1398,29 @@ func (x *ListShareGroupsRequest) GetTotalsGroupId() string {
 	return ""
 }
 
+func (x *ListShareGroupsRequest) GetPageSize() int32 {
+	if x != nil && x.PageSize != nil {
+		return *x.PageSize
+	}
+	return 0
+}
+
+func (x *ListShareGroupsRequest) GetPageToken() string {
+	if x != nil && x.PageToken != nil {
+		return *x.PageToken
+	}
+	return ""
+}
+
 // The share groups of all coordinators that responded.
 type ListShareGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by name.
 	Groups []*ListedShareGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	// Errors from coordinators that did not respond. Their groups are missing from the list.
-	Errors        []*Error `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
+	Errors []*Error `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
+	// Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list.
+	NextPageToken *string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3,oneof" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1447,6 +1467,13 @@ func (x *ListShareGroupsResponse) GetErrors() []*Error {
 		return x.Errors
 	}
 	return nil
+}
+
+func (x *ListShareGroupsResponse) GetNextPageToken() string {
+	if x != nil && x.NextPageToken != nil {
+		return *x.NextPageToken
+	}
+	return ""
 }
 
 // A share group in a list.
@@ -4014,16 +4041,24 @@ const file_barnabas_v1_share_service_proto_rawDesc = "" +
 	"\x04more\x18\x04 \x01(\v2(.barnabas.v1.ShareAcknowledgementResultsH\x00R\x04more\x88\x01\x01B\a\n" +
 	"\x05_more\"W\n" +
 	"\x1bShareAcknowledgementResults\x128\n" +
-	"\aresults\x18\x01 \x03(\v2\x1e.barnabas.v1.ShareAcknowledgedR\aresults\"\x8f\x01\n" +
+	"\aresults\x18\x01 \x03(\v2\x1e.barnabas.v1.ShareAcknowledgedR\aresults\"\xf2\x01\n" +
 	"\x16ListShareGroupsRequest\x12$\n" +
 	"\vwith_totals\x18\x01 \x01(\bH\x00R\n" +
 	"withTotals\x88\x01\x01\x12+\n" +
-	"\x0ftotals_group_id\x18\x02 \x01(\tH\x01R\rtotalsGroupId\x88\x01\x01B\x0e\n" +
+	"\x0ftotals_group_id\x18\x02 \x01(\tH\x01R\rtotalsGroupId\x88\x01\x01\x12 \n" +
+	"\tpage_size\x18\x03 \x01(\x05H\x02R\bpageSize\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"page_token\x18\x04 \x01(\tH\x03R\tpageToken\x88\x01\x01B\x0e\n" +
 	"\f_with_totalsB\x12\n" +
-	"\x10_totals_group_id\"|\n" +
+	"\x10_totals_group_idB\f\n" +
+	"\n" +
+	"_page_sizeB\r\n" +
+	"\v_page_token\"\xbd\x01\n" +
 	"\x17ListShareGroupsResponse\x125\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1d.barnabas.v1.ListedShareGroupR\x06groups\x12*\n" +
-	"\x06errors\x18\x02 \x03(\v2\x12.barnabas.v1.ErrorR\x06errors\"\x92\x01\n" +
+	"\x06errors\x18\x02 \x03(\v2\x12.barnabas.v1.ErrorR\x06errors\x12+\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tH\x00R\rnextPageToken\x88\x01\x01B\x12\n" +
+	"\x10_next_page_token\"\x92\x01\n" +
 	"\x10ListedShareGroup\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\tR\agroupId\x12\x1c\n" +
 	"\tconsumers\x18\x02 \x01(\x05R\tconsumers\x12:\n" +
@@ -4444,6 +4479,7 @@ func file_barnabas_v1_share_service_proto_init() {
 	file_barnabas_v1_share_service_proto_msgTypes[8].OneofWrappers = []any{}
 	file_barnabas_v1_share_service_proto_msgTypes[11].OneofWrappers = []any{}
 	file_barnabas_v1_share_service_proto_msgTypes[13].OneofWrappers = []any{}
+	file_barnabas_v1_share_service_proto_msgTypes[14].OneofWrappers = []any{}
 	file_barnabas_v1_share_service_proto_msgTypes[15].OneofWrappers = []any{}
 	file_barnabas_v1_share_service_proto_msgTypes[32].OneofWrappers = []any{}
 	file_barnabas_v1_share_service_proto_msgTypes[33].OneofWrappers = []any{}

@@ -1245,6 +1245,10 @@ type ListTransactionsRequest struct {
 	ProducerIds []int64 `protobuf:"varint,2,rep,packed,name=producer_ids,json=producerIds,proto3" json:"producer_ids,omitempty"`
 	// Return only transactions that have been open for at least this many milliseconds; 0 means all.
 	MinDurationMs int64 `protobuf:"varint,3,opt,name=min_duration_ms,json=minDurationMs,proto3" json:"min_duration_ms,omitempty"`
+	// Requests one page, of at most this many ids (10,000 at most). Absent or 0 for the whole list.
+	PageSize *int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3,oneof" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous page. Absent for the first page.
+	PageToken     *string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3,oneof" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1300,13 +1304,29 @@ func (x *ListTransactionsRequest) GetMinDurationMs() int64 {
 	return 0
 }
 
+func (x *ListTransactionsRequest) GetPageSize() int32 {
+	if x != nil && x.PageSize != nil {
+		return *x.PageSize
+	}
+	return 0
+}
+
+func (x *ListTransactionsRequest) GetPageToken() string {
+	if x != nil && x.PageToken != nil {
+		return *x.PageToken
+	}
+	return ""
+}
+
 // The matching transactional ids.
 type ListTransactionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by transactional id.
 	Transactions []*ListedTransaction `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
 	// Errors from coordinators that could not be reached. Their transactions are missing from the list.
-	Errors        []*Error `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
+	Errors []*Error `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
+	// Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list.
+	NextPageToken *string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3,oneof" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1353,6 +1373,13 @@ func (x *ListTransactionsResponse) GetErrors() []*Error {
 		return x.Errors
 	}
 	return nil
+}
+
+func (x *ListTransactionsResponse) GetNextPageToken() string {
+	if x != nil && x.NextPageToken != nil {
+		return *x.NextPageToken
+	}
+	return ""
 }
 
 // A transactional id in a list.
@@ -2224,14 +2251,22 @@ const file_barnabas_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
 	"_duplicateB\f\n" +
 	"\n" +
-	"_heartbeat\"\x9b\x01\n" +
+	"_heartbeat\"\xfe\x01\n" +
 	"\x17ListTransactionsRequest\x125\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x1d.barnabas.v1.TransactionStateR\x06states\x12!\n" +
 	"\fproducer_ids\x18\x02 \x03(\x03R\vproducerIds\x12&\n" +
-	"\x0fmin_duration_ms\x18\x03 \x01(\x03R\rminDurationMs\"\x8a\x01\n" +
+	"\x0fmin_duration_ms\x18\x03 \x01(\x03R\rminDurationMs\x12 \n" +
+	"\tpage_size\x18\x04 \x01(\x05H\x00R\bpageSize\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"page_token\x18\x05 \x01(\tH\x01R\tpageToken\x88\x01\x01B\f\n" +
+	"\n" +
+	"_page_sizeB\r\n" +
+	"\v_page_token\"\xcb\x01\n" +
 	"\x18ListTransactionsResponse\x12B\n" +
 	"\ftransactions\x18\x01 \x03(\v2\x1e.barnabas.v1.ListedTransactionR\ftransactions\x12*\n" +
-	"\x06errors\x18\x02 \x03(\v2\x12.barnabas.v1.ErrorR\x06errors\"\xbb\x01\n" +
+	"\x06errors\x18\x02 \x03(\v2\x12.barnabas.v1.ErrorR\x06errors\x12+\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tH\x00R\rnextPageToken\x88\x01\x01B\x12\n" +
+	"\x10_next_page_token\"\xbb\x01\n" +
 	"\x11ListedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
@@ -2446,6 +2481,8 @@ func file_barnabas_v1_transaction_service_proto_init() {
 	file_barnabas_v1_transaction_service_proto_msgTypes[12].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[13].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[14].OneofWrappers = []any{}
+	file_barnabas_v1_transaction_service_proto_msgTypes[15].OneofWrappers = []any{}
+	file_barnabas_v1_transaction_service_proto_msgTypes[16].OneofWrappers = []any{}
 	file_barnabas_v1_transaction_service_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

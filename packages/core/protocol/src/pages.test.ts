@@ -1,4 +1,15 @@
-import { mergePages, pageSizeOf, pageSizePerNode, partitionPageKey, readAllPages, takePage } from './pages.js';
+import {
+  collectPage,
+  listTooLarge,
+  readByBroker,
+  takeVisiblePage,
+  mergePages,
+  pageSizeOf,
+  pageSizePerNode,
+  partitionPageKey,
+  readAllPages,
+  takePage,
+} from './pages.js';
 import type { PageRequest } from './pages.js';
 
 const itself = (key: string) => key;
@@ -44,4 +55,26 @@ test('partition keys sort by topic, and then by number', () => {
   ] as const;
   const keys = places.map(([topic, partition]) => partitionPageKey({ topic, partition }));
   expect(keys.toSorted()).toEqual(keys);
+});
+
+test('pages collected from brokers skip hidden items, however many pages those fill', async () => {
+  const order = { keyOf: itself, sizeOf: () => 5_000 };
+  const fetchPage = (request: PageRequest) =>
+    collectPage(['gAEC', 'DhBa', 'F'], { ...request, isVisible: (key) => key >= 'a' }, order, async (keys, page) => ({
+      ...takeVisiblePage(keys.split(''), page, order),
+      errors: [],
+    }));
+  expect(await fetchPage({ pageSize: 10_000 })).toMatchObject({ items: ['a', 'g'], nextPageToken: 'g' });
+  expect((await readAllPages(fetchPage, itself)).join('')).toBe('agh');
+});
+
+test('a list that exceeds a message is read one broker at a time', async () => {
+  const fetchPage = async (brokers: readonly number[]) => {
+    if (brokers.length !== 1 || brokers[0] === 9) throw listTooLarge(100);
+    return [...brokers];
+  };
+  const allBrokers = async () => [3, 1, 2];
+  expect(await readByBroker([], allBrokers, fetchPage)).toEqual([1, 2, 3]);
+  expect(await readByBroker([3, 2, 3], allBrokers, fetchPage)).toEqual([2, 3]);
+  await expect(readByBroker([1, 9], allBrokers, fetchPage)).rejects.toThrow('exceeds the limit');
 });

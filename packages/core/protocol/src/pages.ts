@@ -3,7 +3,9 @@
  * returned. Any node can therefore continue a list, and an item that exists throughout appears exactly once.
  * Protocol: docs/protocols/wire.md, section 11.
  */
-import { BarnabasError } from './errors.js';
+import { ConcurrencyLimit } from '@barnabas/common';
+import { BarnabasError, toBarnabasError } from './errors.js';
+import type { ErrorMessage } from './errors.js';
 
 /** The largest page. Nodes lower larger sizes to it. */
 export const MAX_PAGE_SIZE = 10_000;
@@ -38,16 +40,37 @@ export function partitionPageKey({ topic, partition }: { readonly topic: string;
   return `${topic} ${String(partition + 2 ** 31).padStart(10, '0')}`;
 }
 
-/** The size of a group in a page. Long ids count several times, so that a full page still fits into a message. */
+/** How a list is ordered, and how much of a page each item takes. */
+export interface ListOrder<T> {
+  readonly keyOf: (item: T) => string;
+  readonly sizeOf: (item: T) => number;
+}
+
+/** Long ids count several times, so that a full page still fits into a message. */
+const sizeOfText = (length: number): number => 1 + Math.floor(length / 256);
+
+/** The size of a group in a page. */
 export function groupPageSize({
   groupId,
-  protocolType,
+  protocolType = '',
 }: {
   readonly groupId: string;
-  readonly protocolType: string;
+  readonly protocolType?: string;
 }): number {
-  return 1 + Math.floor((groupId.length + protocolType.length) / 256);
+  return sizeOfText(groupId.length + protocolType.length);
 }
+
+/** The order of consumer groups and of share groups. */
+export const GROUP_ORDER: ListOrder<{ readonly groupId: string }> = {
+  keyOf: ({ groupId }) => groupId,
+  sizeOf: groupPageSize,
+};
+
+/** The order of transactional ids. */
+export const TRANSACTION_ORDER: ListOrder<{ readonly transactionalId: string }> = {
+  keyOf: ({ transactionalId }) => transactionalId,
+  sizeOf: ({ transactionalId }) => sizeOfText(transactionalId.length),
+};
 
 const isAfter = (key: string, { pageToken = '' }: PageRequest): boolean => pageToken === '' || key > pageToken;
 
@@ -69,6 +92,17 @@ export function takePage<T>(
     lastKey = key;
   }
   return { items, nextPageToken: undefined };
+}
+
+/** Takes the requested page of the items that the caller may see. The items may be in any order. */
+export function takeVisiblePage<T>(
+  items: readonly T[],
+  request: AuthorizedList<PageRequest>,
+  { keyOf, sizeOf }: ListOrder<T>,
+): Page<T> {
+  const visible = items.filter((item) => isAfter(keyOf(item), request) && (request.isVisible?.(keyOf(item)) ?? true));
+  visible.sort((one, other) => (keyOf(one) < keyOf(other) ? -1 : 1));
+  return takePage(visible, request, keyOf, sizeOf);
 }
 
 /** The page size to request from each of several nodes. It leaves room for nodes with more than their share. */
@@ -99,6 +133,37 @@ export function mergePages<T>(
   return { items: items.map((key) => byKey.get(key) as T), nextPageToken };
 }
 
+/** A page from coordinators, with the errors of those whose items are missing. */
+export interface CoordinatorPage<T> extends Page<T> {
+  readonly errors: ErrorMessage[];
+}
+
+/**
+ * Collects the requested page from several brokers. They may return items that the caller cannot see, so their tokens
+ * are not passed on. Two brokers may list the same item while its coordinator moves, and the later one wins.
+ */
+export async function collectPage<T, Broker>(
+  brokers: readonly Broker[],
+  request: AuthorizedList<PageRequest>,
+  order: ListOrder<T>,
+  fetchPage: (broker: Broker, page: PageRequest) => Promise<CoordinatorPage<T>>,
+): Promise<CoordinatorPage<T>> {
+  const whole = { pageSize: pageSizeOf(request) === Infinity ? undefined : MAX_PAGE_SIZE };
+  const pageSize = pageSizePerNode(whole, brokers.length);
+  const errors: ErrorMessage[] = [];
+  for (let { pageToken } = request; ; ) {
+    const share = { pageSize, pageToken };
+    const pages = await Promise.all(brokers.map((broker) => fetchPage(broker, share)));
+    errors.push(...pages.flatMap((page) => page.errors));
+    const merged = mergePages(pages, { ...whole, pageToken }, order.keyOf, order.sizeOf);
+    pageToken = merged.nextPageToken;
+    const { items, nextPageToken = pageToken } = takeVisiblePage(merged.items, request, order);
+    const last = items.at(-1);
+    if (nextPageToken === undefined) return { items, errors, nextPageToken };
+    if (last !== undefined) return { items, errors, nextPageToken: order.keyOf(last) };
+  }
+}
+
 /**
  * Reads a list page by page. A node of an earlier release returns the whole list, even if it is asked to continue one,
  * so items that were already returned are dropped.
@@ -122,6 +187,45 @@ export async function readAllPages<T>(...args: Parameters<typeof readPages<T>>):
   const pages: T[][] = [];
   for await (const page of readPages(...args)) pages.push(page);
   return pages.flat();
+}
+
+/** Like `readAllPages`, for responses with the errors of coordinators. Returns the errors of all pages. */
+export async function readCoordinatorPages<
+  T,
+  Response extends { errors: ErrorMessage[]; nextPageToken?: string | undefined },
+>(
+  fetchPage: (request: PageRequest) => Promise<Response>,
+  itemsOf: (response: Response) => T[],
+  { keyOf }: ListOrder<T>,
+): Promise<{ readonly items: T[]; readonly errors: ErrorMessage[] }> {
+  const errors: ErrorMessage[] = [];
+  const items = await readAllPages(async (request) => {
+    const response = await fetchPage(request);
+    errors.push(...response.errors);
+    return { items: itemsOf(response), nextPageToken: response.nextPageToken };
+  }, keyOf);
+  return { items, errors };
+}
+
+const MAX_CONCURRENT_BROKERS = 8;
+
+/**
+ * Reads a list whose request names brokers, where an empty list means all. If the response exceeds a message, each
+ * broker becomes a page.
+ */
+export async function readByBroker<T>(
+  brokers: readonly number[],
+  allBrokers: () => Promise<readonly number[]>,
+  fetchPage: (brokers: readonly number[]) => Promise<T[]>,
+): Promise<T[]> {
+  try {
+    return await fetchPage(brokers);
+  } catch (error) {
+    if (toBarnabasError(error).errorName !== 'MESSAGE_TOO_LARGE' || brokers.length === 1) throw error;
+  }
+  const ids = [...new Set(brokers.length > 0 ? brokers : await allBrokers())].sort((one, other) => one - other);
+  const limit = new ConcurrencyLimit(MAX_CONCURRENT_BROKERS);
+  return (await Promise.all(ids.map((id) => limit.run(() => fetchPage([id]))))).flat();
 }
 
 /** The error for a list that was requested whole, and does not fit into a message. */

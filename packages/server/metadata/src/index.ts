@@ -40,3 +40,4 @@ export { acceptsRequestSeries, requestScope } from './request-scope.js';
 export { MAX_SCRUB_PROBLEMS, reportedScrub, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics, scrubKeys } from './scrub.js';
 export * from './partition-growth.js';
 export type { BrokerPartitions, PartitionAt, PartitionCondition, PartitionIndex } from './partition-index.js';
+export * from './reassignment-list.js';

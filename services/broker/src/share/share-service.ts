@@ -8,7 +8,8 @@ import { mapPaced } from '@barnabas/common/system';
 import { listOffsets } from '@barnabas/client';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import type { InvariantError, Random } from '@barnabas/common';
-import { BarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, v1, GROUP_ORDER, takeVisiblePage } from '@barnabas/protocol';
+import type { AuthorizedList } from '@barnabas/protocol';
 import type { Handlers } from '@barnabas/rpc';
 import { errorOf } from '../coordinator/request-outcome.js';
 import { DISCARD_POSITION, topicIdOf } from './core/index.js';
@@ -115,7 +116,7 @@ async function errorFrom(run: () => Promise<void>): Promise<v1.Error | undefined
 }
 
 async function list(
-  { withTotals = false, totalsGroupId }: v1.ListShareGroupsRequest,
+  request: AuthorizedList<v1.ListShareGroupsRequest>,
   coordinator: ShareCoordinator,
   router: ClusterRouter,
 ): Promise<v1.ListShareGroupsResponse> {
@@ -131,7 +132,8 @@ async function list(
       }
     }),
   );
-  const groups = byShard.flat();
+  const { withTotals = false, totalsGroupId } = request;
+  const { items: groups, nextPageToken } = takeVisiblePage(byShard.flat(), request, GROUP_ORDER);
   const summed = withTotals ? groups.filter(({ groupId }) => groupId === (totalsGroupId ?? groupId)) : [];
   const parts = { router, image: coordinator.image, isDetailed: totalsGroupId !== undefined };
   const totals = summed.length === 0 ? [] : await totalsOf(summed, parts);
@@ -143,6 +145,7 @@ async function list(
       totals: byGroup.get(group),
     })),
     errors,
+    nextPageToken,
   };
 }
 

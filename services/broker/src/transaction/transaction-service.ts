@@ -10,8 +10,8 @@ import { InvariantError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
 import { isInternalTopic, requireSupport, supports } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
-import { BarnabasError, internal, v1 } from '@barnabas/protocol';
-import type { ErrorMessage } from '@barnabas/protocol';
+import { BarnabasError, internal, v1, takeVisiblePage, TRANSACTION_ORDER } from '@barnabas/protocol';
+import type { AuthorizedList, ErrorMessage } from '@barnabas/protocol';
 import { service } from '@barnabas/rpc';
 import type { Handlers, ServiceRegistration } from '@barnabas/rpc';
 import type { TransactHandlers } from '@barnabas/api/subscribe';
@@ -198,7 +198,7 @@ async function expire(
 }
 
 async function list(
-  { states, producerIds, minDurationMs }: v1.ListTransactionsRequest,
+  request: AuthorizedList<v1.ListTransactionsRequest>,
   { coordinator, clock }: Transactions,
 ): Promise<v1.ListTransactionsResponse> {
   const errors: ErrorMessage[] = [];
@@ -213,21 +213,20 @@ async function list(
       }
     }),
   );
+  const { states, producerIds, minDurationMs } = request;
   const matchesFilter = ({ state, producerId, startedMs }: TransactionDescription): boolean =>
     (states.length === 0 || states.includes(toState(state))) &&
     (producerIds.length === 0 || producerIds.includes(producerId)) &&
     (minDurationMs <= 0 || (startedMs >= 0 && clock.now() - startedMs >= minDurationMs));
-  const transactions = descriptions
-    .flat()
-    .filter(matchesFilter)
-    .sort((one, other) => (one.transactionalId < other.transactionalId ? -1 : 1))
-    .map(({ transactionalId, producerId, state }) => ({
-      transactionalId,
-      producerId,
-      state: toState(state),
-      coordinatorId: coordinator.nodeId,
-    }));
-  return { transactions, errors };
+  const matching = descriptions.flat().filter(matchesFilter);
+  const { items, nextPageToken } = takeVisiblePage(matching, request, TRANSACTION_ORDER);
+  const transactions = items.map(({ transactionalId, producerId, state }) => ({
+    transactionalId,
+    producerId,
+    state: toState(state),
+    coordinatorId: coordinator.nodeId,
+  }));
+  return { transactions, errors, nextPageToken };
 }
 
 async function describe(

@@ -1,6 +1,7 @@
+import { listReassignments } from '@barnabas/metadata';
 import { v1 } from '@barnabas/protocol';
 import { CoreCluster, SESSION_TIMEOUT_MS } from '../test-kit/core-cluster.js';
-import { alterReassignments, listReassignments } from './reassignment-control.js';
+import { alterReassignments } from './reassignment-control.js';
 
 const { ErrorCode } = v1;
 
@@ -165,9 +166,13 @@ test('lists running reassignments, for all partitions or the requested ones', ()
   reassign([[1, [2]]], false, 'b');
   const first = { topic: 'a', partition: 0, replicas: [3, 4, 1, 2], addingReplicas: [3, 4], removingReplicas: [1, 2] };
   const second = { topic: 'b', partition: 1, replicas: [2, 1], addingReplicas: [2], removingReplicas: [1] };
-  expect(listReassignments(core.image, [])).toEqual([first, second]);
-  const named = (topic: string, ...partitions: number[]) => listReassignments(core.image, [{ topic, partitions }]);
+  expect(listReassignments(core.image, { topics: [] }).reassignments).toEqual([first, second]);
+  const named = (topic: string, ...partitions: number[]) =>
+    listReassignments(core.image, { topics: [{ topic, partitions }] }).reassignments;
   expect([named('b'), named('b', 0), named('b', 1), named('x')]).toEqual([[second], [], [second], []]);
+  const page = listReassignments(core.image, { topics: [], pageSize: 1 });
+  const last = listReassignments(core.image, { topics: [], pageSize: 1, pageToken: page.nextPageToken });
+  expect([page.reassignments, last]).toEqual([[first], { reassignments: [second] }]);
 });
 
 test('partitions added during a reassignment get the target’s replication factor', () => {
@@ -176,5 +181,5 @@ test('partitions added during a reassignment get the target’s replication fact
   core.run(core.topics.createPartitions(core.image, v1.CreatePartitionsRequest.create({ topics })));
   expect(core.partition('a', 2).replicas).toHaveLength(3);
   core.run(core.topics.deleteTopics(core.image, ['a']));
-  expect(listReassignments(core.image, [])).toEqual([]);
+  expect(listReassignments(core.image, { topics: [] }).reassignments).toEqual([]);
 });

@@ -24,7 +24,7 @@ import { PartitionElections } from './leader-election.js';
 import type { PartitionAt } from './leader-election.js';
 import { isReassigning, sameMembers, targetOf } from './partition-change.js';
 import type { Assignment } from './partition-change.js';
-import { namedPartitions, partitionNamed } from './partition-names.js';
+import { partitionNamed } from './partition-names.js';
 import { checkDistinct, checkMayTakeReplicas } from './replica-assignment.js';
 
 export function alterReassignments(
@@ -59,28 +59,6 @@ export function alterReassignments(
   // The units can be added together, because each partition appears once.
   plan.addAll(units);
   return plan.decide(results);
-}
-
-/** Lists the ongoing reassignments of the given partitions, or of all partitions if none is given. */
-export function listReassignments(
-  image: MetadataImage,
-  topics: readonly v1.TopicPartitions[],
-): v1.OngoingReassignment[] {
-  return namedPartitions(image, topics, ['reassigning']).flatMap(({ topic, partition: number }) => {
-    const partition = image.topics.named(topic)?.partitions[number];
-    if (partition === undefined || !isReassigning(partition)) return [];
-    const { replicas, addingReplicas, removingReplicas } = partition;
-    const lists = { replicas, addingReplicas, removingReplicas };
-    return [{ topic, partition: number, ...copyAssignment(lists) }];
-  });
-}
-
-function copyAssignment({ replicas, addingReplicas, removingReplicas }: Assignment) {
-  return {
-    replicas: [...replicas],
-    addingReplicas: [...addingReplicas],
-    removingReplicas: [...removingReplicas],
-  };
 }
 
 /** Returns the replicas as they were before any ongoing reassignment. */

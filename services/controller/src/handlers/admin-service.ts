@@ -15,6 +15,7 @@ import {
   describeClientQuotas,
   describeOwnConfig,
   describeTopicConfig,
+  listReassignments,
   remoteBroker,
   randomUuid,
 } from '@barnabas/metadata';
@@ -36,7 +37,6 @@ import {
   electLeaders,
   electionCandidates,
   inSlices,
-  listReassignments,
   markAssigned,
   markReassigned,
   rememberDeletions,
@@ -133,9 +133,7 @@ export function adminService(
       );
       return change(request, context, decide);
     },
-    listPartitionReassignments: async ({ topics }) => ({
-      reassignments: listReassignments(await runtime.readCommitted(), topics),
-    }),
+    listPartitionReassignments: async (request) => listReassignments(await runtime.readCommitted(), request),
     electLeaders: async (request, context) => {
       if (request.type !== v1.ElectionType.UNCLEAN && request.type !== v1.ElectionType.UNCLEAN_DRY_RUN) {
         const decide = inSlices(

@@ -19,12 +19,8 @@ import {
   BarnabasError,
   errorFromProto,
   errorToProto,
-  groupPageSize,
-  MAX_PAGE_SIZE,
-  mergePages,
-  pageSizeOf,
-  pageSizePerNode,
-  takePage,
+  collectPage,
+  GROUP_ORDER,
   toBarnabasError,
   v1,
 } from '@barnabas/protocol';
@@ -206,60 +202,30 @@ async function deleteGroups(
   return { results };
 }
 
-/** Brokers may return groups that the caller cannot see, so their pages and tokens are not passed on as they are. */
 async function listGroups(
   router: ClusterRouter,
   request: AuthorizedList<v1.ListGroupsRequest>,
   context: Context,
 ): Promise<v1.ListGroupsResponse> {
-  const pageSize = pageSizeOf(request) === Infinity ? undefined : MAX_PAGE_SIZE;
-  const errors: v1.Error[] = [];
-  let { pageToken } = request;
-  for (;;) {
-    const merged = await listOnBrokers(router, { states: request.states, pageSize, pageToken }, context);
-    errors.push(...merged.errors);
-    pageToken = merged.nextPageToken;
-    const visible = merged.groups.filter(({ groupId }) => request.isVisible?.(groupId) ?? true);
-    if (visible.length === 0 && pageToken !== undefined) continue;
-    const { items, nextPageToken } = takePage(visible, request, ({ groupId }) => groupId, groupPageSize);
-    const continues = (nextPageToken ?? pageToken) !== undefined;
-    return { groups: items, errors, nextPageToken: continues ? items.at(-1)?.groupId : undefined };
-  }
-}
-
-/** Two brokers may list the same group while its coordinator moves. The later response wins. */
-async function listOnBrokers(
-  router: ClusterRouter,
-  request: v1.ListGroupsRequest,
-  context: Context,
-): Promise<v1.ListGroupsResponse> {
-  const timeoutMs = timeToTry(context);
+  const options = { timeoutMs: timeToTry(context), signal: context.signal, onBehalfOf: context.caller };
   const brokers = [...router.view.brokers.values()].filter(({ fenced }) => !fenced);
-  const share = {
-    states: request.states,
-    pageToken: request.pageToken,
-    pageSize: pageSizePerNode(request, brokers.length),
-  };
-  const responses = await Promise.all(
-    brokers.map(async ({ id, address }): Promise<v1.ListGroupsResponse> => {
-      try {
-        const client = router.channel(address).client(v1.GroupServiceDefinition);
-        return await client.listGroups(share, { timeoutMs, signal: context.signal, onBehalfOf: context.caller });
-      } catch (thrown) {
-        const error = toBarnabasError(thrown);
-        // Every broker would reject an invalid request, so fail the whole call.
-        if (error.errorName === 'INVALID_REQUEST') throw error;
-        return { groups: [], errors: [errorToProto(noResponse(id, error))] };
-      }
-    }),
-  );
-  const pages = responses.map(({ groups, nextPageToken }) => ({ items: groups, nextPageToken }));
-  const { items, nextPageToken } = mergePages(pages, request, ({ groupId }) => groupId, groupPageSize);
-  return {
-    groups: items,
-    nextPageToken,
-    errors: responses.flatMap(({ errors }) => errors.filter(isReportable)),
-  };
+  const { items, ...rest } = await collectPage(brokers, request, GROUP_ORDER, async ({ id, address }, page) => {
+    try {
+      const client = router.channel(address).client(v1.GroupServiceDefinition);
+      const { groups, errors, nextPageToken } = await client.listGroups({ states: request.states, ...page }, options);
+      return { items: groups, errors: errors.filter(isReportable), nextPageToken };
+    } catch (thrown) {
+      const error = toBarnabasError(thrown);
+      // Every broker would reject an invalid request, so fail the whole call.
+      if (error.errorName === 'INVALID_REQUEST') throw error;
+      return {
+        items: [],
+        errors: [errorToProto(noResponse(id, error))].filter(isReportable),
+        nextPageToken: undefined,
+      };
+    }
+  });
+  return { groups: items, ...rest };
 }
 
 /** Ignores NOT_COORDINATOR: a shard that has just moved is listed by its new broker. */

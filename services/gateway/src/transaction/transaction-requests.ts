@@ -8,7 +8,8 @@
 import { mapPaced } from '@barnabas/common/system';
 import { callLeaders, callTransactionCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
-import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorToProto, toBarnabasError, v1, collectPage, TRANSACTION_ORDER } from '@barnabas/protocol';
+import type { AuthorizedList } from '@barnabas/protocol';
 import { forwardWrite } from '@barnabas/rpc';
 import type { CallContext, CallOptions, Channel, Handlers, ServiceClient } from '@barnabas/rpc';
 import type { TransactService } from '@barnabas/api/subscribe';
@@ -132,28 +133,22 @@ async function atLeaders(
   });
 }
 
-/** Two brokers may list the same id while its coordinator moves. The later response wins. */
 async function list(
   router: ClusterRouter,
-  request: v1.ListTransactionsRequest,
+  request: AuthorizedList<v1.ListTransactionsRequest>,
   context: Context,
 ): Promise<v1.ListTransactionsResponse> {
+  const { states, producerIds, minDurationMs } = request;
   const timeoutMs = timeToTry(context);
   const brokers = [...router.view.brokers.values()].filter(({ fenced }) => !fenced);
-  const responses = await Promise.all(
-    brokers.map(async ({ address }): Promise<v1.ListTransactionsResponse> => {
-      try {
-        return await stubOf(router.channel(address)).listTransactions(request, { timeoutMs });
-      } catch (thrown) {
-        return { transactions: [], errors: [errorToProto(toBarnabasError(thrown))] };
-      }
-    }),
-  );
-  const found = new Map(
-    responses.flatMap((response) => response.transactions).map((one) => [one.transactionalId, one]),
-  );
-  return {
-    transactions: [...found.values()].sort((one, other) => (one.transactionalId < other.transactionalId ? -1 : 1)),
-    errors: responses.flatMap(({ errors }) => errors),
-  };
+  const { items, ...rest } = await collectPage(brokers, request, TRANSACTION_ORDER, async ({ address }, page) => {
+    try {
+      const share = { states, producerIds, minDurationMs, ...page };
+      const response = await stubOf(router.channel(address)).listTransactions(share, { timeoutMs });
+      return { items: response.transactions, errors: response.errors, nextPageToken: response.nextPageToken };
+    } catch (thrown) {
+      return { items: [], errors: [errorToProto(toBarnabasError(thrown))], nextPageToken: undefined };
+    }
+  });
+  return { transactions: items, ...rest };
 }

@@ -1,5 +1,5 @@
 /** Describes the cluster to Kafka clients. Gateways divide the reporting of all brokers' disks among themselves. */
-import { v1 } from '@barnabas/protocol';
+import { readByBroker, v1 } from '@barnabas/protocol';
 import { authorizedClusterOperations } from '../requests/authorized-operations.js';
 import { KAFKA_ONLY } from '../errors/error-codes.js';
 import { NO_ERROR, codeAndMessageOf, errorFields, groupByTopic } from '../requests/request-handler.js';
@@ -50,10 +50,17 @@ export const describeLogDirs: RequestHandler<typeof KEYS.describeLogDirs> = asyn
   const matchesFilter = ({ topic, partition }: v1.LogDirReplica): boolean =>
     requested?.get(topic)?.has(partition) ?? !requested;
   const { hasBrokers, own } = cluster;
-  const request = { brokerIds: hasBrokers ? [own.id] : [], topics: requested === null ? [] : [...requested.keys()] };
-  const found = await channel.client(v1.AdminServiceDefinition).describeLogDirs(request).catch(codeAndMessageOf);
+  const describe = async (brokerIds: readonly number[]): Promise<v1.BrokerLogDirs[]> => {
+    const request = { brokerIds: [...brokerIds], topics: requested === null ? [] : [...requested.keys()] };
+    return (await channel.client(v1.AdminServiceDefinition).describeLogDirs(request)).brokers;
+  };
+  const reportedBrokers = async (): Promise<number[]> => {
+    const { brokers } = await channel.client(v1.MetadataServiceDefinition).describeCluster({});
+    return brokers.map(({ id }) => id).filter((id) => cluster.reportsLogDirsOf(id));
+  };
+  const found = await readByBroker(hasBrokers ? [own.id] : [], reportedBrokers, describe).catch(codeAndMessageOf);
   if ('code' in found) return { errorCode: found.code };
-  const results = found.brokers
+  const results = found
     .filter(({ brokerId }) => cluster.reportsLogDirsOf(brokerId))
     .map(({ brokerId, logDirs, error }) => {
       const logDir = `broker ${brokerId}`;

@@ -10,7 +10,7 @@ import type { AdminPorts, RequestHandler } from '../requests/request-handler.js'
 import type { KEYS } from '../schema/gen/table.js';
 import { alterShareSettings, isShareKey, shareSettingsOf } from './share-configs.js';
 import { topicHeaders } from '../requests/topic-pages.js';
-import { allGroups } from './group-administration.js';
+import { allGroups, allShareGroups } from './group-administration.js';
 
 const { ConfigResourceType, ConfigSource, AlterConfigOpType } = v1;
 
@@ -155,11 +155,8 @@ export const listConfigResources: RequestHandler<typeof KEYS.listConfigResources
       case ConfigResourceType.BROKER:
         return cluster.nodes.map(({ id }) => String(id));
       case ConfigResourceType.GROUP: {
-        const [consumers, shares] = await Promise.all([
-          allGroups(channel),
-          channel.client(v1.ShareServiceDefinition).listShareGroups({}),
-        ]);
-        return [...new Set([...consumers.groups, ...shares.groups].map(({ groupId }) => groupId))];
+        const [consumers, shares] = await Promise.all([allGroups(channel), allShareGroups(channel)]);
+        return [...new Set([...consumers.groups, ...shares].map(({ groupId }) => groupId))];
       }
       default:
         return (await channel.client(v1.TelemetryServiceDefinition).listClientMetricsResources({})).names;

@@ -5,12 +5,12 @@
 import {
   CONSUMER_OFFSETS_TOPIC,
   KafkaWriter,
-  readAllPages,
+  GROUP_ORDER,
+  readCoordinatorPages,
   v1,
   writeAssignment,
   writeSubscription,
 } from '@barnabas/protocol';
-import type { PageRequest } from '@barnabas/protocol';
 import type { Channel } from '@barnabas/rpc';
 import { authorizedGroupOperations } from '../requests/authorized-operations.js';
 import {
@@ -78,10 +78,7 @@ export const listGroups: RequestHandler<typeof KEYS.listGroups> = async ({ chann
 };
 
 async function listedShares(channel: Channel) {
-  const { groups } = await channel
-    .client(v1.ShareServiceDefinition)
-    .listShareGroups({})
-    .catch(() => ({ groups: [] }));
+  const groups = await allShareGroups(channel).catch(() => []);
   return groups.map(({ groupId, consumers }) => {
     return { groupId, protocolType: 'share', groupType: SHARE, groupState: consumers === 0 ? 'Empty' : 'Stable' };
   });
@@ -234,11 +231,19 @@ export const deleteOffsets: RequestHandler<typeof KEYS.offsetDelete> = async ({ 
 
 /** The groups of all pages, with the errors of all pages. */
 export async function allGroups(channel: AdminPorts['channel']): Promise<v1.ListGroupsResponse> {
-  const errors: v1.Error[] = [];
-  const fetchPage = async (page: PageRequest) => {
-    const response = await channel.client(v1.GroupServiceDefinition).listGroups({ states: [], ...page });
-    errors.push(...response.errors);
-    return { items: response.groups, nextPageToken: response.nextPageToken };
-  };
-  return { groups: await readAllPages(fetchPage, ({ groupId }) => groupId), errors };
+  const { items, errors } = await readCoordinatorPages(
+    (page) => channel.client(v1.GroupServiceDefinition).listGroups({ states: [], ...page }),
+    (response) => response.groups,
+    GROUP_ORDER,
+  );
+  return { groups: items, errors };
+}
+
+export async function allShareGroups(channel: AdminPorts['channel']): Promise<v1.ListedShareGroup[]> {
+  const { items } = await readCoordinatorPages(
+    (page) => channel.client(v1.ShareServiceDefinition).listShareGroups(page),
+    (response) => response.groups,
+    GROUP_ORDER,
+  );
+  return items;
 }

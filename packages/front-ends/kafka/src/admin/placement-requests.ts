@@ -2,7 +2,7 @@
  * Kafka's admin requests for replica placement and leadership: elections, reassignments, log directories and
  * DescribeTopicPartitions. Manual replica placement is available when clients see the cluster's actual brokers.
  */
-import { v1 } from '@barnabas/protocol';
+import { partitionPageKey, readAllPages, v1 } from '@barnabas/protocol';
 import { authorizedTopicOperations } from '../requests/authorized-operations.js';
 import { codeAndMessageOf, errorFields, errorResult, groupByTopic, inOrder } from '../requests/request-handler.js';
 import type { RequestHandler } from '../requests/request-handler.js';
@@ -74,13 +74,14 @@ export const listPartitionReassignments: RequestHandler<typeof KEYS.listPartitio
   if (topics?.length === 0) return { topics: [] };
   const requested =
     topics?.map(({ name: topic, partitionIndexes }) => ({ topic, partitions: [...partitionIndexes] })) ?? [];
-  const response = await channel
-    .client(v1.AdminServiceDefinition)
-    .listPartitionReassignments({ topics: requested })
-    .catch(codeAndMessageOf);
+  const response = await readAllPages(async (page) => {
+    const admin = channel.client(v1.AdminServiceDefinition);
+    const { reassignments, nextPageToken } = await admin.listPartitionReassignments({ topics: requested, ...page });
+    return { items: reassignments, nextPageToken };
+  }, partitionPageKey).catch(codeAndMessageOf);
   if ('code' in response) return errorFields(response);
   return {
-    topics: groupByTopic(response.reassignments).map(({ topic: name, partitions }) => ({
+    topics: groupByTopic(response).map(({ topic: name, partitions }) => ({
       name,
       partitions: partitions.map(({ partition: partitionIndex, ...replicas }) => ({ partitionIndex, ...replicas })),
     })),

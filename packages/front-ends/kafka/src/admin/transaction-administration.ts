@@ -1,7 +1,7 @@
 /** Kafka's admin requests to list transactions and producers. */
 import { runSliced } from '@barnabas/common';
 import { mapPaced, systemTimers } from '@barnabas/common/system';
-import { TopicPattern, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
+import { readCoordinatorPages, TopicPattern, TRANSACTION_ORDER, TRANSACTION_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { codeAndMessageOf, errorFields, errorResult, inOrder, partitionsByTopic } from '../requests/request-handler.js';
 import type { RequestHandler } from '../requests/request-handler.js';
 import type { KEYS } from '../schema/gen/table.js';
@@ -25,11 +25,12 @@ export const listTransactions: RequestHandler<typeof KEYS.listTransactions> = as
     const pattern = transactionalIdPattern
       ? await runSliced(systemTimers, TopicPattern.fromRequestInSteps(transactionalIdPattern), listTransactions)
       : undefined;
-    const { transactions, errors } = await channel.client(v1.TransactionServiceDefinition).listTransactions({
-      states,
-      producerIds: [...producerIdFilters],
-      minDurationMs: Math.max(0, durationFilter),
-    });
+    const filter = { states, producerIds: [...producerIdFilters], minDurationMs: Math.max(0, durationFilter) };
+    const { items: transactions, errors } = await readCoordinatorPages(
+      (page) => channel.client(v1.TransactionServiceDefinition).listTransactions({ ...filter, ...page }),
+      (response) => response.transactions,
+      TRANSACTION_ORDER,
+    );
     return {
       errorCode: errors[0]?.code,
       unknownStateFilters,

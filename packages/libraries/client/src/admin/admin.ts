@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { present } from '@barnabas/common';
-import { BarnabasError, partitionPageKey, readAllPages, v1 } from '@barnabas/protocol';
+import { BarnabasError, partitionPageKey, readAllPages, readByBroker, v1 } from '@barnabas/protocol';
 import type { Lineage, Page, PageRequest } from '@barnabas/protocol';
 import { REQUEST_ID_HEADER } from '@barnabas/rpc';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
@@ -375,9 +375,13 @@ export class Admin {
   async listPartitionReassignments(
     options: AdminCallOptions & { readonly topics?: readonly TopicSelection[] } = {},
   ): Promise<readonly OngoingReassignment[]> {
-    const request = { topics: toWireSelection(options.topics ?? []) };
-    const response = await this.#admin((stub, call) => stub.listPartitionReassignments(request, call), options);
-    return response.reassignments;
+    const topics = toWireSelection(options.topics ?? []);
+    const fetchPage = async (page: PageRequest) => {
+      const request = { topics, ...page };
+      const response = await this.#admin((stub, call) => stub.listPartitionReassignments(request, call), options);
+      return { items: response.reassignments, nextPageToken: response.nextPageToken };
+    };
+    return readAllPages(fetchPage, partitionPageKey);
   }
 
   /**
@@ -431,10 +435,14 @@ export class Admin {
       readonly cleanupOnly?: boolean;
     } = {},
   ): Promise<readonly BrokerLogDirs[]> {
-    const { cleanupOnly } = options;
-    const request = { brokerIds: [...(options.brokers ?? [])], topics: [...(options.topics ?? [])], cleanupOnly };
-    const { brokers } = await this.#admin((stub, call) => stub.describeLogDirs(request, call), options);
-    return brokers.map(fromWireLogDirs);
+    const { brokers = [], topics = [], cleanupOnly } = options;
+    const describe = async (brokerIds: readonly number[]): Promise<BrokerLogDirs[]> => {
+      const request = { brokerIds: [...brokerIds], topics: [...topics], cleanupOnly };
+      const response = await this.#admin((stub, call) => stub.describeLogDirs(request, call), options);
+      return response.brokers.map(fromWireLogDirs);
+    };
+    const allBrokers = async () => (await this.describeCluster(options)).brokers.map(({ id }) => id);
+    return readByBroker(brokers, allBrokers, describe);
   }
 
   /** Moves logs between a broker's log directories in the background. Use describeLogDirs to follow the progress. */

@@ -11,10 +11,10 @@ import {
   coordinatorPartition,
   errorFromProto,
   toBarnabasError,
-  readAllPages,
+  GROUP_ORDER,
+  readCoordinatorPages,
   v1,
 } from '@barnabas/protocol';
-import type { PageRequest } from '@barnabas/protocol';
 import { countdown } from '../cluster/backoff.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { callLeaders } from '../cluster/leader-calls.js';
@@ -58,13 +58,11 @@ export class GroupAdmin {
       entries: partitions,
       timeoutMs: remainingMs(),
       send: async (channel, entries, call) => {
-        const errors: v1.Error[] = [];
-        const fetchPage = async (page: PageRequest) => {
-          const response = await channel.client(v1.GroupServiceDefinition).listGroups({ ...request, ...page }, call);
-          errors.push(...response.errors);
-          return { items: response.groups, nextPageToken: response.nextPageToken };
-        };
-        const groups = await readAllPages(fetchPage, ({ groupId }) => groupId);
+        const { items: groups, errors } = await readCoordinatorPages(
+          (page) => channel.client(v1.GroupServiceDefinition).listGroups({ ...request, ...page }, call),
+          (response) => response.groups,
+          GROUP_ORDER,
+        );
         const groupPartitions = groups.map((group) => ({
           group,
           partition: coordinatorPartition(group.groupId, count),

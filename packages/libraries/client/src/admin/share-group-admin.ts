@@ -1,5 +1,6 @@
 /** Share group administration: listing groups, describing their progress and changing their offsets. */
-import { BarnabasError, errorFromProto, shareResetOf, shareResetToProto, v1 } from '@barnabas/protocol';
+import { BarnabasError, errorFromProto, shareResetOf, shareResetToProto, v1, readAllPages } from '@barnabas/protocol';
+import type { PageRequest } from '@barnabas/protocol';
 import type { CallOptions, ServiceClient } from '@barnabas/rpc';
 import { mapResults } from './partial-failure.js';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
@@ -113,12 +114,14 @@ export class ShareGroupAdmin {
 
   /** Lists share groups. Rejects if a coordinator does not respond, because the list would be incomplete. */
   async list(): Promise<readonly ShareGroupListing[]> {
-    return this.#call(async (stub, options) => {
-      const { groups, errors } = await stub.listShareGroups({}, options);
-      // Throwing retries the call while a coordinator is loading.
-      if (errors[0] !== undefined) throw errorFromProto(errors[0]);
-      return groups.map(({ groupId, consumers }) => ({ groupId, consumers }));
-    });
+    const fetchPage = (page: PageRequest) =>
+      this.#call(async (stub, options) => {
+        const { groups, errors, nextPageToken } = await stub.listShareGroups(page, options);
+        // Throwing retries the call while a coordinator is loading.
+        if (errors[0] !== undefined) throw errorFromProto(errors[0]);
+        return { items: groups.map(({ groupId, consumers }) => ({ groupId, consumers })), nextPageToken };
+      });
+    return readAllPages(fetchPage, ({ groupId }) => groupId);
   }
 
   /** Describes groups, in request order. Rejects with GROUP_ID_NOT_FOUND if one does not exist. */

@@ -6,6 +6,8 @@ import {
   errorFromProto,
   toBarnabasError,
   v1,
+  readCoordinatorPages,
+  TRANSACTION_ORDER,
 } from '@barnabas/protocol';
 import type { ClusterRouter } from '../cluster/cluster-router.js';
 import { callLeaders } from '../cluster/leader-calls.js';
@@ -71,7 +73,11 @@ export class TransactionAdmin {
         timeoutMs: this.#timeoutMs,
         send: async (channel, entries, call) => {
           const stub = channel.client(v1.TransactionServiceDefinition);
-          const { transactions, errors } = await stub.listTransactions(request, call);
+          const { items: transactions, errors } = await readCoordinatorPages(
+            (page) => stub.listTransactions({ ...request, ...page }, call),
+            (response) => response.transactions,
+            TRANSACTION_ORDER,
+          );
           const [error] = errors;
           return entries.map(({ partition }) => ({
             listed: transactions.filter(

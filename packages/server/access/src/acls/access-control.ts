@@ -114,6 +114,13 @@ const UNKNOWN_GROUPS_HINT =
 const MAX_REMEMBERED = 10_000;
 const NO_RULES: ReadonlyMap<string, string> = new Map();
 
+/** The lists with pages whose handlers filter by ACL, so that no page token names a hidden resource. */
+const LISTED_RESOURCES: ReadonlyMap<string, ResourceType> = new Map([
+  ['listGroups', 'GROUP'],
+  ['listShareGroups', 'GROUP'],
+  ['listTransactions', 'TRANSACTIONAL_ID'],
+]);
+
 export class AccessControl {
   #current: Policy | undefined;
   /** The configurations that `#current` was last compared with. */
@@ -240,8 +247,9 @@ export class AccessControl {
           }
         }
         if (name === 'getMetadata') return this.#metadata(request as v1.GetMetadataRequest, handler, context);
-        const isVisible = (groupId: string): boolean => this.#canList(context.caller, 'GROUP', groupId);
-        const authorized = name === 'listGroups' ? { ...(request as v1.ListGroupsRequest), isVisible } : request;
+        const listed = LISTED_RESOURCES.get(name);
+        const isVisible = listed && ((id: string): boolean => this.#canList(context.caller, listed, id));
+        const authorized = isVisible === undefined ? request : { ...(request as object), isVisible };
         return this.#filterResponse(name, await handler(authorized, context), context.caller);
       };
       return [name, unary];

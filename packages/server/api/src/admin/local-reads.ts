@@ -1,5 +1,5 @@
 /** Serves the controller's read-only calls from this node's image while there is no controller quorum. */
-import { describeFeatures, describeTenants } from '@barnabas/metadata';
+import { describeFeatures, describeTenants, listReassignments } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { v1 } from '@barnabas/protocol';
 
@@ -11,24 +11,5 @@ export const LOCAL_READS: Readonly<Record<string, (image: MetadataImage, request
   describeTenants: (image, request: v1.DescribeTenantsRequest): v1.DescribeTenantsResponse => ({
     tenants: describeTenants(image, request, NO_USAGE),
   }),
-  listPartitionReassignments: (image, { topics }: v1.ListPartitionReassignmentsRequest) => ({
-    reassignments: reassignmentsOf(image, topics),
-  }),
+  listPartitionReassignments: listReassignments,
 };
-
-function reassignmentsOf(image: MetadataImage, selection: readonly v1.TopicPartitions[]): v1.OngoingReassignment[] {
-  const isSelected = (name: string, number: number): boolean =>
-    selection.length === 0 ||
-    selection.some(
-      ({ topic, partitions }) => topic === name && (partitions.length === 0 || partitions.includes(number)),
-    );
-  return [...image.topics.index.topicsWith('reassigning')]
-    .sort((one, other) => (one.name < other.name ? -1 : 1))
-    .flatMap(({ name: topic, partitions }) =>
-      partitions.flatMap(({ replicas, addingReplicas, removingReplicas }, partition) => {
-        if (addingReplicas.length + removingReplicas.length === 0 || !isSelected(topic, partition)) return [];
-        const changes = { addingReplicas: [...addingReplicas], removingReplicas: [...removingReplicas] };
-        return [{ topic, partition, replicas: [...replicas], ...changes }];
-      }),
-    );
-}

@@ -94,3 +94,12 @@ test('each replica move between log directories is sent to its broker, and failu
   ]);
   expect(moved.sort()).toEqual(['a-1@1 to /x', 'b-0@2 to /y']);
 });
+
+test('the call fails once the replicas of several brokers exceed a message, although each broker fits', async () => {
+  serve('broker-1:7701', 1);
+  serve('broker-2:7701', 2);
+  const gateway = serve('node:1');
+  const topics = Array<string>(40).fill('t'.repeat(250_000));
+  await expect(gateway.describeLogDirs({ brokerIds: [], topics })).rejects.toThrow('Request fewer brokers or topics');
+  expect((await gateway.describeLogDirs({ brokerIds: [2], topics })).brokers[0]?.logDirs[0]?.replicas).toHaveLength(40);
+});

@@ -3,11 +3,13 @@
  * directories, and all are called in parallel. A forwarded call is not forwarded again.
  *
  * Errors per broker or replica: UNKNOWN_TOPIC_OR_PARTITION, LOG_DIR_NOT_FOUND, BROKER_ID_NOT_REGISTERED,
- * BROKER_NOT_AVAILABLE, and any error from the call to the broker.
+ * BROKER_NOT_AVAILABLE, and any error from the call to the broker. DescribeLogDirs fails as a whole with
+ * MESSAGE_TOO_LARGE as soon as the replicas exceed a message, because those of a large cluster would exhaust the heap.
  */
 import { mapPaced } from '@barnabas/common/system';
 import { assertLoaded } from '@barnabas/metadata';
 import { BarnabasError, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import { MAX_MESSAGE_BYTES } from '@barnabas/rpc';
 import type { CallContext, Connector } from '@barnabas/rpc';
 import type { MetadataSource } from '@barnabas/metadata';
 import { callBroker } from '../forwarding.js';
@@ -32,6 +34,9 @@ export interface LogDirsOptions {
   readonly logDirs?: LocalLogDirs | undefined;
 }
 
+/** The encoded size of a replica without its topic's name is at least this. */
+const MIN_REPLICA_BYTES = 4;
+
 export async function describeLogDirs(
   options: LogDirsOptions,
   { brokerIds, topics, cleanupOnly }: v1.DescribeLogDirsRequest,
@@ -54,10 +59,21 @@ export async function describeLogDirs(
       return { brokerId, logDirs: [], error: errorToProto(toBarnabasError(error)) };
     }
   };
+  let bytes = 0;
+  const counted = async (brokerId: number): Promise<v1.BrokerLogDirs> => {
+    const result = await one(brokerId);
+    for (const { replicas } of result.logDirs)
+      for (const { topic } of replicas) bytes += MIN_REPLICA_BYTES + topic.length;
+    if (bytes <= MAX_MESSAGE_BYTES) return result;
+    throw new BarnabasError(
+      'MESSAGE_TOO_LARGE',
+      `The log directories exceed the limit of ${MAX_MESSAGE_BYTES} bytes for a message. Request fewer brokers or topics.`,
+    );
+  };
   return {
     brokers: await mapPaced(
       [...ids].sort((a, b) => a - b),
-      one,
+      counted,
     ),
   };
 }

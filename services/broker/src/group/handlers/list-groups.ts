@@ -4,7 +4,7 @@
  * The call fails with INVALID_REQUEST for an unknown state. The groups of an unavailable shard are omitted, and the
  * reason is added to `errors`: COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE or NOT_COORDINATOR.
  */
-import { groupPageSize, takePage } from '@barnabas/protocol';
+import { GROUP_ORDER, takeVisiblePage } from '@barnabas/protocol';
 import type { AuthorizedList, ErrorMessage, v1 } from '@barnabas/protocol';
 import type { ListedGroup } from '../core/index.js';
 import type { GroupCoordinator, RunningShard } from '../group-coordinator.js';
@@ -27,9 +27,7 @@ export async function listGroups(
     }
   };
   const all = (await Promise.all(coordinator.runners().map(listShard))).flat();
-  const listed = all.filter(({ groupId }) => request.isVisible?.(groupId) ?? true);
-  listed.sort((one, other) => (one.groupId < other.groupId ? -1 : 1));
-  const { items, nextPageToken } = takePage(listed, request, ({ groupId }) => groupId, groupPageSize);
+  const { items, nextPageToken } = takeVisiblePage(all, request, GROUP_ORDER);
   const groups = items.map(({ groupId, state, members, protocolType, isNotReady }) => ({
     groupId,
     members,

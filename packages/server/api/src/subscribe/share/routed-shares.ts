@@ -9,7 +9,16 @@ import { mapPaced } from '@barnabas/common/system';
 import { callCoordinator } from '@barnabas/client/internals';
 import type { ClusterRouter } from '@barnabas/client/internals';
 import { FORWARDED_HEADERS, isForwarded } from '../../forwarding.js';
-import { BarnabasError, SHARE_GROUP_STATE_TOPIC, errorToProto, toBarnabasError, v1 } from '@barnabas/protocol';
+import {
+  BarnabasError,
+  SHARE_GROUP_STATE_TOPIC,
+  errorToProto,
+  toBarnabasError,
+  v1,
+  collectPage,
+  GROUP_ORDER,
+} from '@barnabas/protocol';
+import type { AuthorizedList } from '@barnabas/protocol';
 import { forwardWrite } from '@barnabas/rpc';
 import type { CallContext, CallOptions, Handlers, ServiceClient } from '@barnabas/rpc';
 import { ShareRelay } from './share-relay.js';
@@ -159,25 +168,27 @@ export class RoutedShares {
     return { groups: await mapPaced(groupIds, remove) };
   }
 
-  /** Groups move with their coordinators. If a group is listed twice, the later response wins. */
-  async #list(request: v1.ListShareGroupsRequest, context: CallContext): Promise<v1.ListShareGroupsResponse> {
+  async #list(
+    request: AuthorizedList<v1.ListShareGroupsRequest>,
+    context: CallContext,
+  ): Promise<v1.ListShareGroupsResponse> {
     const { router } = this.parts;
+    const { withTotals, totalsGroupId } = request;
     const brokers = [...router.view.brokers.values()].filter(({ fenced }) => !fenced);
     const options = { timeoutMs: timeToTry(context), headers: FORWARDED_HEADERS, onBehalfOf: context.caller };
-    const responses = await Promise.all(
-      brokers.map(async ({ address }): Promise<v1.ListShareGroupsResponse> => {
-        try {
-          return await router.channel(address).client(v1.ShareServiceDefinition).listShareGroups(request, options);
-        } catch (error) {
-          return { groups: [], errors: [errorToProto(toBarnabasError(error))] };
-        }
-      }),
-    );
-    const found = new Map(responses.flatMap(({ groups }) => groups).map((group) => [group.groupId, group]));
-    return {
-      groups: [...found.values()].sort((one, other) => (one.groupId < other.groupId ? -1 : 1)),
-      errors: responses.flatMap(({ errors }) => errors),
-    };
+    const { items, ...rest } = await collectPage(brokers, request, GROUP_ORDER, async ({ address }, page) => {
+      try {
+        const stub = router.channel(address).client(v1.ShareServiceDefinition);
+        const { groups, errors, nextPageToken } = await stub.listShareGroups(
+          { withTotals, totalsGroupId, ...page },
+          options,
+        );
+        return { items: groups, errors, nextPageToken };
+      } catch (error) {
+        return { items: [], errors: [errorToProto(toBarnabasError(error))], nextPageToken: undefined };
+      }
+    });
+    return { groups: items, ...rest };
   }
 }
 

@@ -553,12 +553,20 @@ export interface TopicPartitions {
 export interface ListPartitionReassignmentsRequest {
   /** The partitions to report on; empty means all. */
   topics: TopicPartitions[];
+  /** Requests one page, of at most this many partitions (10,000 at most). Absent or 0 for the whole list. */
+  pageSize?:
+    | number
+    | undefined;
+  /** The `next_page_token` of the previous page. Absent for the first page. */
+  pageToken?: string | undefined;
 }
 
 /** The ongoing reassignments. */
 export interface ListPartitionReassignmentsResponse {
   /** Sorted by topic and partition. */
   reassignments: OngoingReassignment[];
+  /** Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list. */
+  nextPageToken?: string | undefined;
 }
 
 /** An ongoing reassignment. */
@@ -4041,13 +4049,19 @@ export const TopicPartitions = {
 };
 
 function createBaseListPartitionReassignmentsRequest(): ListPartitionReassignmentsRequest {
-  return { topics: [] };
+  return { topics: [], pageSize: undefined, pageToken: undefined };
 }
 
 export const ListPartitionReassignmentsRequest = {
   encode(message: ListPartitionReassignmentsRequest, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     for (const v of message.topics) {
       TopicPartitions.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.pageSize !== undefined) {
+      writer.uint32(16).int32(message.pageSize);
+    }
+    if (message.pageToken !== undefined) {
+      writer.uint32(26).string(message.pageToken);
     }
     return writer;
   },
@@ -4066,6 +4080,20 @@ export const ListPartitionReassignmentsRequest = {
 
           message.topics.push(TopicPartitions.decode(reader, reader.uint32()));
           continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.pageSize = reader.int32();
+          continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.pageToken = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4081,18 +4109,23 @@ export const ListPartitionReassignmentsRequest = {
   fromPartial(object: DeepPartial<ListPartitionReassignmentsRequest>): ListPartitionReassignmentsRequest {
     const message = createBaseListPartitionReassignmentsRequest();
     message.topics = object.topics?.map((e) => TopicPartitions.fromPartial(e)) || [];
+    message.pageSize = object.pageSize ?? undefined;
+    message.pageToken = object.pageToken ?? undefined;
     return message;
   },
 };
 
 function createBaseListPartitionReassignmentsResponse(): ListPartitionReassignmentsResponse {
-  return { reassignments: [] };
+  return { reassignments: [], nextPageToken: undefined };
 }
 
 export const ListPartitionReassignmentsResponse = {
   encode(message: ListPartitionReassignmentsResponse, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
     for (const v of message.reassignments) {
       OngoingReassignment.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    if (message.nextPageToken !== undefined) {
+      writer.uint32(18).string(message.nextPageToken);
     }
     return writer;
   },
@@ -4111,6 +4144,13 @@ export const ListPartitionReassignmentsResponse = {
 
           message.reassignments.push(OngoingReassignment.decode(reader, reader.uint32()));
           continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.nextPageToken = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4126,6 +4166,7 @@ export const ListPartitionReassignmentsResponse = {
   fromPartial(object: DeepPartial<ListPartitionReassignmentsResponse>): ListPartitionReassignmentsResponse {
     const message = createBaseListPartitionReassignmentsResponse();
     message.reassignments = object.reassignments?.map((e) => OngoingReassignment.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? undefined;
     return message;
   },
 };

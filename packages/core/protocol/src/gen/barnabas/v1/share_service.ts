@@ -320,7 +320,15 @@ export interface ListShareGroupsRequest {
     | boolean
     | undefined;
   /** With `with_totals`: report them only for this group. Default: for all groups. */
-  totalsGroupId?: string | undefined;
+  totalsGroupId?:
+    | string
+    | undefined;
+  /** Requests one page, of at most this many groups (10,000 at most). Absent or 0 for the whole list. */
+  pageSize?:
+    | number
+    | undefined;
+  /** The `next_page_token` of the previous page. Absent for the first page. */
+  pageToken?: string | undefined;
 }
 
 /** The share groups of all coordinators that responded. */
@@ -329,6 +337,8 @@ export interface ListShareGroupsResponse {
   groups: ListedShareGroup[];
   /** Errors from coordinators that did not respond. Their groups are missing from the list. */
   errors: Error[];
+  /** Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list. */
+  nextPageToken?: string | undefined;
 }
 
 /** A share group in a list. */
@@ -1922,7 +1932,7 @@ export const ShareAcknowledgementResults = {
 };
 
 function createBaseListShareGroupsRequest(): ListShareGroupsRequest {
-  return { withTotals: undefined, totalsGroupId: undefined };
+  return { withTotals: undefined, totalsGroupId: undefined, pageSize: undefined, pageToken: undefined };
 }
 
 export const ListShareGroupsRequest = {
@@ -1932,6 +1942,12 @@ export const ListShareGroupsRequest = {
     }
     if (message.totalsGroupId !== undefined) {
       writer.uint32(18).string(message.totalsGroupId);
+    }
+    if (message.pageSize !== undefined) {
+      writer.uint32(24).int32(message.pageSize);
+    }
+    if (message.pageToken !== undefined) {
+      writer.uint32(34).string(message.pageToken);
     }
     return writer;
   },
@@ -1957,6 +1973,20 @@ export const ListShareGroupsRequest = {
 
           message.totalsGroupId = reader.string();
           continue;
+        case 3:
+          if (tag !== 24) {
+            break;
+          }
+
+          message.pageSize = reader.int32();
+          continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.pageToken = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1973,12 +2003,14 @@ export const ListShareGroupsRequest = {
     const message = createBaseListShareGroupsRequest();
     message.withTotals = object.withTotals ?? undefined;
     message.totalsGroupId = object.totalsGroupId ?? undefined;
+    message.pageSize = object.pageSize ?? undefined;
+    message.pageToken = object.pageToken ?? undefined;
     return message;
   },
 };
 
 function createBaseListShareGroupsResponse(): ListShareGroupsResponse {
-  return { groups: [], errors: [] };
+  return { groups: [], errors: [], nextPageToken: undefined };
 }
 
 export const ListShareGroupsResponse = {
@@ -1988,6 +2020,9 @@ export const ListShareGroupsResponse = {
     }
     for (const v of message.errors) {
       Error.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.nextPageToken !== undefined) {
+      writer.uint32(26).string(message.nextPageToken);
     }
     return writer;
   },
@@ -2013,6 +2048,13 @@ export const ListShareGroupsResponse = {
 
           message.errors.push(Error.decode(reader, reader.uint32()));
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.nextPageToken = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2029,6 +2071,7 @@ export const ListShareGroupsResponse = {
     const message = createBaseListShareGroupsResponse();
     message.groups = object.groups?.map((e) => ListedShareGroup.fromPartial(e)) || [];
     message.errors = object.errors?.map((e) => Error.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? undefined;
     return message;
   },
 };

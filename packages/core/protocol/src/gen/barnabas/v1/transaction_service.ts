@@ -321,6 +321,12 @@ export interface ListTransactionsRequest {
   producerIds: number[];
   /** Return only transactions that have been open for at least this many milliseconds; 0 means all. */
   minDurationMs: number;
+  /** Requests one page, of at most this many ids (10,000 at most). Absent or 0 for the whole list. */
+  pageSize?:
+    | number
+    | undefined;
+  /** The `next_page_token` of the previous page. Absent for the first page. */
+  pageToken?: string | undefined;
 }
 
 /** The matching transactional ids. */
@@ -329,6 +335,8 @@ export interface ListTransactionsResponse {
   transactions: ListedTransaction[];
   /** Errors from coordinators that could not be reached. Their transactions are missing from the list. */
   errors: Error[];
+  /** Set if the list continues. Absent on the last page, and from earlier releases, which return the whole list. */
+  nextPageToken?: string | undefined;
 }
 
 /** A transactional id in a list. */
@@ -1685,7 +1693,7 @@ export const TransactResponse = {
 };
 
 function createBaseListTransactionsRequest(): ListTransactionsRequest {
-  return { states: [], producerIds: [], minDurationMs: 0 };
+  return { states: [], producerIds: [], minDurationMs: 0, pageSize: undefined, pageToken: undefined };
 }
 
 export const ListTransactionsRequest = {
@@ -1702,6 +1710,12 @@ export const ListTransactionsRequest = {
     writer.ldelim();
     if (message.minDurationMs !== 0) {
       writer.uint32(24).int64(message.minDurationMs);
+    }
+    if (message.pageSize !== undefined) {
+      writer.uint32(32).int32(message.pageSize);
+    }
+    if (message.pageToken !== undefined) {
+      writer.uint32(42).string(message.pageToken);
     }
     return writer;
   },
@@ -1754,6 +1768,20 @@ export const ListTransactionsRequest = {
 
           message.minDurationMs = longToNumber(reader.int64() as Long);
           continue;
+        case 4:
+          if (tag !== 32) {
+            break;
+          }
+
+          message.pageSize = reader.int32();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.pageToken = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1771,12 +1799,14 @@ export const ListTransactionsRequest = {
     message.states = object.states?.map((e) => e) || [];
     message.producerIds = object.producerIds?.map((e) => e) || [];
     message.minDurationMs = object.minDurationMs ?? 0;
+    message.pageSize = object.pageSize ?? undefined;
+    message.pageToken = object.pageToken ?? undefined;
     return message;
   },
 };
 
 function createBaseListTransactionsResponse(): ListTransactionsResponse {
-  return { transactions: [], errors: [] };
+  return { transactions: [], errors: [], nextPageToken: undefined };
 }
 
 export const ListTransactionsResponse = {
@@ -1786,6 +1816,9 @@ export const ListTransactionsResponse = {
     }
     for (const v of message.errors) {
       Error.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    if (message.nextPageToken !== undefined) {
+      writer.uint32(26).string(message.nextPageToken);
     }
     return writer;
   },
@@ -1811,6 +1844,13 @@ export const ListTransactionsResponse = {
 
           message.errors.push(Error.decode(reader, reader.uint32()));
           continue;
+        case 3:
+          if (tag !== 26) {
+            break;
+          }
+
+          message.nextPageToken = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1827,6 +1867,7 @@ export const ListTransactionsResponse = {
     const message = createBaseListTransactionsResponse();
     message.transactions = object.transactions?.map((e) => ListedTransaction.fromPartial(e)) || [];
     message.errors = object.errors?.map((e) => Error.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? undefined;
     return message;
   },
 };
