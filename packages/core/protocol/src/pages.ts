@@ -42,7 +42,9 @@ export function partitionPageKey({ topic, partition }: { readonly topic: string;
 
 /** How a list is ordered, and how much of a page each item takes. */
 export interface ListOrder<T> {
+  /** The item's unique key. */
   readonly keyOf: (item: T) => string;
+  /** The number of items that this one counts as. */
   readonly sizeOf: (item: T) => number;
 }
 
@@ -135,6 +137,7 @@ export function mergePages<T>(
 
 /** A page from coordinators, with the errors of those whose items are missing. */
 export interface CoordinatorPage<T> extends Page<T> {
+  /** One for each coordinator that did not respond. */
   readonly errors: ErrorMessage[];
 }
 
