@@ -27,6 +27,7 @@ export type * from './stored-copy.js';
 export * from './strings.js';
 export * from './time.js';
 export * from './time-slicer.js';
+export * from './turn-gate.js';
 export * from './token-bucket.js';
 export * from './tracing.js';
 export * from './units.js';

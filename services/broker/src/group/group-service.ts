@@ -1,9 +1,9 @@
 /** Assembles the broker's barnabas.v1.GroupService from the individual handlers. */
+import { TurnGate } from '@barnabas/common';
 import type { InvariantError, Timers } from '@barnabas/common';
 import { service } from '@barnabas/rpc';
 import type { CallContext, Handlers, ServiceRegistration } from '@barnabas/rpc';
 import { ServedGroupService } from '@barnabas/api/subscribe';
-import { TurnGate } from '../coordinator/turn-gate.js';
 import type { GroupCoordinator } from './group-coordinator.js';
 import { commitOffsets } from './handlers/commit-offsets.js';
 import type { JoinTransaction } from './handlers/commit-offsets.js';

@@ -6,6 +6,7 @@ import type { Logger } from '@barnabas/common';
 import { BatchBuilder, SHARE_GROUP_STATE_TOPIC, v1 } from '@barnabas/protocol';
 import { RecordedStream, errorCodeOf, produceRequest } from '../test-kit/requests.js';
 import { BROKER_ADDRESS, TestBroker } from '../test-kit/test-broker.js';
+import { ShareGroup } from './core/share-group.js';
 import { RecordLookup } from './record-lookup.js';
 
 const { ACCEPT, RELEASE, REJECT, RENEW } = v1.AcknowledgeType;
@@ -561,4 +562,19 @@ test('an acknowledgement for a missing topic does not discard the others in its 
   expect(await consumer.recorded.end()).toMatchObject({ errorName: 'UNKNOWN_TOPIC_OR_PARTITION' });
   await send('b');
   expect(await new WireConsumer().got(1)).toEqual(['b/1']);
+});
+
+test('consumers that join a group with many partitions together share one pass over the partitions', async () => {
+  await broker.topic('wide', 101);
+  const join = async (count: number): Promise<void> => {
+    const consumers = Array.from({ length: count }, () => new WireConsumer({}, { topics: ['wide', 'orders'] }));
+    await Promise.all(consumers.map(({ recorded }) => recorded.until(() => recorded.messages.length > 0)));
+  };
+  await join(1);
+  const passes = jest.spyOn(ShareGroup.prototype, 'wanted');
+  await join(30);
+  await new Promise(setImmediate);
+  expect(passes.mock.calls.length).toBeGreaterThan(0);
+  expect(passes.mock.calls.length).toBeLessThan(10);
+  passes.mockRestore();
 });

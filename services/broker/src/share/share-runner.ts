@@ -11,6 +11,7 @@
  * Protocol: docs/protocols/share-groups.md.
  */
 import type { ClusterRouter } from '@barnabas/client/internals';
+import { atEndOfTurn } from '@barnabas/common';
 import type { Logger, ReadAheadMemory, Timer } from '@barnabas/common';
 import { isMirror } from '@barnabas/metadata';
 import type { ImageChanges, TopicImage } from '@barnabas/metadata';
@@ -89,6 +90,7 @@ const RETRY_MS = 500;
 const DISPATCH_INTERVAL_MS = 5;
 /** Consumers count as busy when they hold more than this many records each, on average. */
 const BUSY_RECORDS_PER_CONSUMER = 10;
+const MAX_SMALL_GROUP_PARTITIONS = 100;
 
 export class ShareRunner implements Runner {
   readonly openLetters: OpenLetters;
@@ -101,6 +103,8 @@ export class ShareRunner implements Runner {
   readonly #groupIds = new WeakMap<ShareMember, string>();
   readonly #groupFetches = new WeakMap<ShareGroup, GroupFetch>();
   readonly #starting = new Set<string>();
+  /** Large groups whose consumers have changed in this turn of the event loop. */
+  readonly #unfollowed = new Set<string>();
   readonly #writes: RetryingWrites;
   readonly #records: QueuedRecords;
   readonly #offsets: PartitionOffsets;
@@ -239,7 +243,7 @@ export class ShareRunner implements Runner {
     const member = this.shard.admit(request, this.options.image());
     this.#consumers.set(member, consumer);
     this.#groupIds.set(member, request.groupId);
-    this.#follow(request.groupId);
+    this.#followConsumers(request.groupId);
     return member;
   }
 
@@ -257,7 +261,7 @@ export class ShareRunner implements Runner {
     if (this.#writes.isPaused) this.#writes.retry();
     // If this write fails, the consumer's locks simply expire.
     this.#writes.decide((shard, now) => shard.leave(groupId, member.memberId, isBroken, now));
-    this.#follow(groupId);
+    this.#followConsumers(groupId);
   }
 
   /** Returns the rejected offsets of each request. */
@@ -301,6 +305,18 @@ export class ShareRunner implements Runner {
     if (topicIds.length === 0) return;
     const groups = [...this.shard.groups()].filter((group) => topicIds.some((id) => group.isSubscribedTo(id)));
     for (const { groupId } of groups) this.#follow(groupId);
+  }
+
+  /** `#follow` visits every partition, so a large group runs it once for all that join or leave together. */
+  #followConsumers(groupId: string): void {
+    const partitions = this.shard.group(groupId)?.partitions().length ?? 0;
+    if (partitions <= MAX_SMALL_GROUP_PARTITIONS) return this.#follow(groupId);
+    if (this.#unfollowed.has(groupId)) return;
+    this.#unfollowed.add(groupId);
+    atEndOfTurn(this.options.timers, () => {
+      this.#unfollowed.delete(groupId);
+      if (this.#runtime.stopped === undefined) this.#runtime.guarded(() => this.#follow(groupId));
+    });
   }
 
   /** Starts and stops readers to match the subscriptions of the group's consumers. */

@@ -5,10 +5,12 @@
  * Entries may be duplicated or stale. Callers of pop() must check for that.
  */
 const FIRST_SIZE = 64;
+/** Most queues stay empty, and a group has several for each partition. */
+const EMPTY = new Float64Array(0);
 
 export class OffsetIndex {
-  #ranks = new Float64Array(FIRST_SIZE);
-  #offsets = new Float64Array(FIRST_SIZE);
+  #ranks = EMPTY;
+  #offsets = EMPTY;
   #size = 0;
 
   get size(): number {
@@ -21,7 +23,7 @@ export class OffsetIndex {
   }
 
   push(rank: number, offset: number): void {
-    if (this.#size === this.#ranks.length) this.#resize(this.#size * 2);
+    if (this.#size === this.#ranks.length) this.#resize(Math.max(FIRST_SIZE, this.#size * 2));
     let index = this.#size++;
     while (index > 0) {
       const parent = (index - 1) >> 1;
@@ -55,7 +57,8 @@ export class OffsetIndex {
 
   clear(): void {
     this.#size = 0;
-    this.#resize(FIRST_SIZE);
+    this.#ranks = EMPTY;
+    this.#offsets = EMPTY;
   }
 
   #move(from: number, to: number): void {

@@ -1,16 +1,15 @@
 /**
- * Admits a limited number of callers in each turn of the event loop, in order of arrival. Thousands of members can call
- * at the same moment, and one commit can release all of their responses. The time slicer cannot time such work, because
- * most of it follows in microtasks.
+ * Admits a limited number of callers in each turn of the event loop, in order of arrival. It is for work that can arrive
+ * by the thousand, such as the requests of a large group. The time slicer cannot time such work, because most of it
+ * follows in microtasks.
  */
-import { atEndOfTurn } from '@barnabas/common';
-import type { Timers } from '@barnabas/common';
-import { Fifo } from '../core/fifo.js';
+import { atEndOfTurn } from './time.js';
+import type { Timers } from './time.js';
 
 const CALLERS_PER_TURN = 50;
 
 export class TurnGate {
-  readonly #waiting = new Fifo<() => void>();
+  readonly #waiting: (() => void)[] = [];
   /** Counted since the gate was last full, so that a quiet gate needs no callback in each turn. */
   #admitted = 0;
 
@@ -29,8 +28,8 @@ export class TurnGate {
 
   #reopen(): void {
     this.#admitted = 0;
-    while (this.#admitted < CALLERS_PER_TURN && this.#waiting.length > 0) {
-      this.#waiting.shift()?.();
+    for (const resume of this.#waiting.splice(0, CALLERS_PER_TURN)) {
+      resume();
       this.#admit();
     }
   }
