@@ -4,7 +4,7 @@
  *
  * The core decides what to do, and this class reports the results back.
  */
-import { InvariantError, TurnGate } from '@barnabas/common';
+import { InvariantError } from '@barnabas/common';
 import type { DestructionPermit, Logger, Timers } from '@barnabas/common';
 import { destructionTarget, requestedBelow } from '@barnabas/log';
 import type { CopySource, LogManager, LogSummary, PartitionLog } from '@barnabas/log';
@@ -39,18 +39,12 @@ export class ReplicaLogs {
   readonly opened = new OnlineLogs();
   /** The latest file operation of each replica, which the next operation waits for. */
   readonly #fileWork = new Map<string, Promise<void>>();
-  /** An empty log opens without I/O, so one request for thousands of them would open all in one turn. */
-  readonly #opens: TurnGate;
 
-  constructor(private readonly options: ReplicaLogsOptions) {
-    this.#opens = new TurnGate(options.timers);
-  }
+  constructor(private readonly options: ReplicaLogsOptions) {}
 
   open(partition: ReplicaPartition): void {
     const { logs, configs, onOpened } = this.options;
     this.#afterFileWork(partition, async () => {
-      const turn = this.#opens.enter();
-      if (turn !== undefined) await turn;
       if (partition.log.kind !== 'opening') return;
       await this.#orFail(partition, async () => {
         const { mayRepairLog: acceptLoss, leaderEpoch } = partition;

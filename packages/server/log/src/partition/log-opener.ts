@@ -1,5 +1,5 @@
 /** Opens the logs of one directory: reads a log and its checkpoint, and carries out the outcome of decide-recovery.ts. */
-import { ConcurrencyLimit, DISPOSABLE, formatPartition, partitionDataId } from '@barnabas/common';
+import { ConcurrencyLimit, DISPOSABLE, formatPartition, partitionDataId, TurnGate } from '@barnabas/common';
 import { levelStoreFactory, StoreError } from '@barnabas/store';
 import { truncatedTo } from '../checkpoints/cleaner-checkpoint.js';
 import type { CheckpointedLog } from '../checkpoints/state-checkpointer.js';
@@ -56,6 +56,8 @@ export class LogOpener {
   readonly #incomplete = new Set<string>();
   /** The logs that this process has opened, so that the last crash no longer affects them. */
   readonly #opened = new Set<string>();
+  /** An empty log loads without I/O, so thousands that have queued up would otherwise load in one turn. */
+  #loads: TurnGate | undefined;
 
   constructor(private readonly directory: DirectoryStorage) {}
 
@@ -140,6 +142,8 @@ export class LogOpener {
 
   async #load(opening: Opening, expected: Expected, resumed: Recovered | undefined): Promise<StoredPartitionLog> {
     const { partition, config, options, storage, environment } = opening;
+    const turn = (this.#loads ??= new TurnGate(environment.timers)).enter();
+    if (turn !== undefined) await turn;
     const { syncedLogs, cleanShutdownEpoch } = this.directory.checkpoints;
     const startedMs = environment.clock.monotonic();
     const found = resumed ?? (await readDatabase(opening, expected));
