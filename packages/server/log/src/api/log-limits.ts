@@ -58,7 +58,7 @@ export const DEFAULT_LOG_LIMITS: LogLimits = Object.freeze({
   journalBytes: 128 * MiB,
   maxJournaledBytes: 8 * 1024,
   // A full batch of a Kafka producer qualifies. For smaller ones, the second sync costs more than the second write.
-  sharing: { minValueBytes: 12 * 1024, minWriteBytes: 64 * 1024, minFileBytes: MiB },
+  sharing: { minValueBytes: 12 * 1024, minWriteBytes: 256 * 1024, minFileBytes: MiB },
   minJournaledWrites: 5,
   maxUnstableBytes: 8 * MiB,
   producerIdExpirationMs: 24 * 3_600_000,

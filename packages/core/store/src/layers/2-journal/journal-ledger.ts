@@ -49,6 +49,8 @@ export class JournalLedger {
   /** The files whose puts the ledger covers, with their synced size. */
   readonly #files = new Map<string, { bytes: number; listedBytes: number | undefined }>();
   readonly #listings = new Map<string, Listing>();
+  /** The stores that are listed on disk and marked active, so that a put needs no further work. */
+  readonly #covered = new Set<string>();
   #changes = new Map<string, string | undefined>();
   #nextWrite: Promise<void> | undefined;
   #lastWrite: Promise<unknown> = Promise.resolve();
@@ -74,18 +76,23 @@ export class JournalLedger {
     known.bytes = bytes;
     if (stores.length === 0) return undefined;
     let waits: Set<Promise<void>> | undefined;
-    const list = (key: string): void => {
+    const list = (key: string): boolean => {
       const listing = this.#listings.get(key) ?? this.#list(key);
       listing.isActive = true;
       if (listing.writing !== undefined) (waits ??= new Set()).add(listing.writing);
+      return listing.writing === undefined;
     };
     list(FILE + file);
-    for (const store of stores) list(STORE + store);
+    for (const store of stores) {
+      if (this.#covered.has(store)) continue;
+      if (list(STORE + store)) this.#covered.add(store);
+    }
     return waits && Promise.all(waits);
   }
 
   /** Records the files' sizes, and drops the stores that have neither pending puts nor new ones since the last call. */
   async update(hasPendingPuts: (store: string) => boolean): Promise<void> {
+    this.#covered.clear();
     for (const [key, listing] of this.#listings) {
       if (!key.startsWith(STORE)) continue;
       if (listing.isActive || listing.writing !== undefined || hasPendingPuts(key.slice(STORE.length))) {

@@ -235,9 +235,9 @@ export class Journal {
           group.covered?.reject(toError(error));
         },
       );
+      if (listed === undefined) group.covered?.resolve();
       if (group.endsFile || current.weight >= this.fileBytes()) await this.#end(true);
       group.done.resolve();
-      if (listed === undefined) group.covered?.resolve();
       if (!this.#isClosed && group.stores.length > 0) this.events.onWritten(group.weight);
     } catch (error) {
       if (this.#current === undefined) this.#bytes -= group.weight;
@@ -280,9 +280,10 @@ export class Journal {
     if (current === undefined) return;
     this.#current = undefined;
     const { name, file, shared, weight, lastSequence, stores } = current;
+    const sharedClosed = shared.id === undefined ? undefined : shared.close().catch(this.events.onWriteFailed);
     if (writesEnd) await this.#write(current, [{ kind: 'end' }]).catch(this.events.onWriteFailed);
     await file.close().catch(this.events.onWriteFailed);
-    if (shared.id !== undefined) await shared.close().catch(this.events.onWriteFailed);
+    await sharedClosed;
     this.#ended.push({ name, bytes: weight, lastSequence, stores, sharedFile: shared.id });
     if (!this.#isClosed) this.events.onFileEnded();
   }

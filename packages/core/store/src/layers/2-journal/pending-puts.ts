@@ -127,8 +127,9 @@ export class PendingPuts {
 
   /** Gives each of the last puts a slot. */
   addSlots(count: number): readonly PlaceSlot[] {
-    const slots = Array.from({ length: count }, (): PlaceSlot => ({ place: undefined }));
-    slots.forEach((slot, index) => (this.#slots[this.length - count + index] = slot));
+    const slots: PlaceSlot[] = [];
+    for (let index = this.length - count; index < this.length; index++)
+      slots.push((this.#slots[index] = { place: undefined }));
     return slots;
   }
 

@@ -23,6 +23,8 @@ import { writeInSteps } from '../../memory/memory-value-files.js';
 import type { ExtentHolders } from './extent-holders.js';
 
 const FILL_BYTES = 2 * 1024 * 1024;
+/** Writing less than this again costs less than the additional call that a hole needs. */
+const MIN_HOLE = { values: 3, bytes: 64 * 1024 };
 
 type Part = { readonly position: number; readonly length: number };
 
@@ -287,7 +289,10 @@ function piecesOf(extents: readonly Extent[], parts: readonly Part[]): Map<numbe
   return byFile;
 }
 
-/** Splits a write into extents and the runs of bytes between them. Its last byte is always written, to extend the file. */
+/**
+ * Splits a write into extents and the runs of bytes to write. Its last byte is always written, to extend the file, and
+ * so are the values of a short hole before a value that is not shared.
+ */
 function layOut(
   chunks: readonly Uint8Array[],
   start: number,
@@ -295,16 +300,18 @@ function layOut(
 ): { readonly added: readonly Extent[]; readonly runs: readonly { position: number; bytes: Uint8Array[] }[] } {
   const added: Extent[] = [];
   const runs: { position: number; bytes: Uint8Array[] }[] = [];
-  let [position, runEnd] = [start, -1];
+  let [position, runEnd, firstInHole] = [start, -Infinity, 0];
   chunks.forEach((chunk, index) => {
     const place = places.get(chunk);
     if (place !== undefined) added.push({ position, length: chunk.length, file: place.file, at: place.at });
     position += chunk.length;
     if (place !== undefined && index < chunks.length - 1) return;
     const bytes = place === undefined ? chunk : chunk.subarray(-1);
-    if (position - bytes.length === runEnd) runs.at(-1)?.bytes.push(bytes);
+    const holeBytes = position - bytes.length - runEnd;
+    const isShort = place === undefined && index - firstInHole < MIN_HOLE.values && holeBytes < MIN_HOLE.bytes;
+    if (isShort) runs.at(-1)?.bytes.push(...chunks.slice(firstInHole, index + 1));
     else runs.push({ position: position - bytes.length, bytes: [bytes] });
-    runEnd = position;
+    [runEnd, firstInHole] = [position, index + 1];
   });
   return { added, runs };
 }
