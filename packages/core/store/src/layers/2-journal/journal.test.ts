@@ -847,6 +847,22 @@ describe('shared files', () => {
       expect(world.failures).toEqual([lost]);
     });
 
+    test('a start reports a missing file whose first value the flush has written instead of a short hole', async () => {
+      const store = await world.stores.open(at('c'));
+      await store.sync();
+      const puts = [3, 4, 5, 6, 7, 8, 9].map((key) => putOf('c', key));
+      await store.write(puts, SYNCED);
+      await store.close();
+      await restart();
+      await write();
+      await restart();
+      const [lost = ''] = await sharedFiles();
+      await rm(lost);
+      await sweep(world);
+      expect(world.failures).toEqual([lost]);
+      expect(await holding('c')).toHaveLength(1);
+    });
+
     test('a replay corrects a flipped bit in a value', async () => {
       await change(await writeAndKill(), (bytes) => bytes.writeUInt8(bytes.readUInt8(7000) ^ 1, 7000));
       expect((await start()).report).toMatchObject({ ...UNDAMAGED, correctedBits: 1 });

@@ -4,7 +4,7 @@
  *
  * Owns their removal. A file that no store needs is removed. A file with any unneeded bytes is dissolved: its other
  * values are written into their value files, and then it is removed. Deleted values thus leave the disk whatever their
- * neighbours are, and no value is written more than twice.
+ * neighbours are.
  *
  * Invariants:
  *   SF1  a file stays while a journal file refers to it, and gets no new extents afterwards;
@@ -48,6 +48,11 @@ const MAX_RETRY_RUNS = 120;
 const MAX_PASSES = 16;
 /** The values that are written before files are removed, at most, and their share of the free space. */
 const [ROUND_BYTES, ROUND_SPACE_SHARE] = [256 * 1024 * 1024, 1 / 2];
+/**
+ * An absent file counts as dissolved once this many bytes of its values are found in value files. One value proves
+ * nothing, because a flush writes the values of short holes. Each value counts as at least `minBytes`.
+ */
+const PROBE = { bytes: 128 * 1024, minBytes: 16 * 1024 };
 
 export class SharedFiles {
   readonly #location: string;
@@ -59,8 +64,8 @@ export class SharedFiles {
   readonly #fresh = new Set<number>();
   readonly #suspect = new Set<number>();
   readonly #toDissolve = new Map<number, Dissolution>();
-  /** Files that extents name, but that do not exist. */
-  readonly #absent = new Set<number>();
+  /** Files that extents name, but that do not exist, with the bytes probed so far. Infinity for a lost one. */
+  readonly #absent = new Map<number, number>();
   #lastId = 0;
   #highestStoredId = 0;
   #marker: number | undefined;
@@ -188,10 +193,12 @@ export class SharedFiles {
   /** An absent file was dissolved, or else is lost. */
   async #reportLost(files: SparseValueFiles, { name }: Holder, extents: readonly Extent[]): Promise<void> {
     for (const extent of extents) {
-      const { file } = extent;
-      if (this.#released.has(file) || this.#pinned.has(file) || this.#absent.has(file)) continue;
-      if (await files.isUnfilled(name, extent)) this.options.onLost(join(this.#location, sharedNameOf(file)));
-      this.#absent.add(file);
+      const { file, length } = extent;
+      const probedBytes = this.#absent.get(file) ?? 0;
+      if (this.#released.has(file) || this.#pinned.has(file) || probedBytes >= PROBE.bytes) continue;
+      const isLost = await files.isUnfilled(name, extent);
+      if (isLost) this.options.onLost(join(this.#location, sharedNameOf(file)));
+      this.#absent.set(file, isLost ? Infinity : probedBytes + Math.max(length, PROBE.minBytes));
     }
   }
 
@@ -199,7 +206,7 @@ export class SharedFiles {
     const size = await withFile(this.#files, sharedNameOf(id), (file) => file.size()).catch(undefinedIfMissing);
     if (size === undefined) {
       this.options.onLost(join(this.#location, sharedNameOf(id)));
-      this.#absent.add(id);
+      this.#absent.set(id, Infinity);
       return this.#remove(id);
     }
     const isSmall = size < this.options.minFileBytes;
