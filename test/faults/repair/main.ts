@@ -22,8 +22,11 @@ import { endWith, positive, withDataDirectory } from '../../support/suite-helper
 import { until } from '../../support/until.js';
 
 const TOPIC = 'orders';
-/** Large appends to these partitions make the brokers keep batches in shared files. */
-const [NEIGHBOURS, NEIGHBOUR_PARTITIONS, NEIGHBOUR_BYTES] = ['neighbours', 6, 12 * 1024];
+/**
+ * Large appends to these partitions make the brokers keep batches in shared files. Any one of them, together with 64
+ * records of TOPIC, must reach `sharing.minWriteBytes` of DEFAULT_LOG_LIMITS.
+ */
+const [NEIGHBOURS, NEIGHBOUR_PARTITIONS, NEIGHBOUR_BYTES] = ['neighbours', 6, 200 * 1024];
 const BLOCK_BYTES = 4096;
 const RECORD_BYTES = 1024;
 const WAIT = { timeoutMs: 120_000, retryErrors: true };
@@ -145,7 +148,7 @@ async function round(drill: Drill, how: 'running' | 'stop' | 'kill', firstRecord
 async function sharedRound(drill: Drill, how: 'running' | 'stop' | 'kill', losesFile = false): Promise<void> {
   const { cluster, acknowledged } = drill;
   const brokers = cluster.of('broker');
-  await drill.writeShared(4096);
+  await drill.writeShared(2560);
   if (how !== 'running') await Promise.all(brokers.map((broker) => cluster[how](broker)));
   const damaged = losesFile ? brokers.slice(0, 1) : brokers;
   for (const [index, broker] of damaged.entries()) {
