@@ -117,7 +117,8 @@ export class Workload {
     const steps: readonly (readonly [maxPauseMs: number, step: () => Promise<unknown>])[] = [
       [40, () => Promise.all(Array.from({ length: 1 + random.below(8) }, () => send(MANY, random.below(1500))))],
       [200, () => send(LARGE, random.below(4) === 0 ? 300_000 : 8_000 + random.below(30_000))],
-      [300, () => Promise.all(Array.from({ length: 24 }, () => send(MANY, 9_000 + random.below(8_000))))],
+      // Well above `sharing.minWriteBytes` of DEFAULT_LOG_LIMITS, with some batches that are too small to be shared.
+      [500, () => Promise.all(Array.from({ length: 32 }, () => send(MANY, 9_000 + random.below(14_000))))],
       [40, update],
       [100, transact],
       [200, commit],
