@@ -37,7 +37,13 @@ async function writeAll() {
 
 /** Replaces the result of the fourth direct write. */
 function failFourthWrite(error: { code: string } | null) {
-  const { write } = fs;
+  const [{ write }, { open }] = [fs, fs.promises];
+  // So that these tests also run on file systems without direct writes.
+  jest
+    .spyOn(fs.promises, 'open')
+    .mockImplementation((path, flags, mode) =>
+      open(path, typeof flags === 'number' ? flags & ~fs.constants.O_DIRECT : flags, mode),
+    );
   let calls = 0;
   jest.spyOn(fs, 'write').mockImplementation((...args) => {
     if (++calls === 4) args.at(-1)(error && Object.assign(new Error(error.code), error), 0);

@@ -16,6 +16,8 @@ import { codeOf, toStoreError } from './level-errors.js';
 const BLOCK_BYTES = 4096;
 const GROWTH_BYTES = 8 * MiB;
 const FLAGS = fs.constants.O_WRONLY | fs.constants.O_DSYNC | fs.constants.O_DIRECT;
+/** The file system rejects direct writes, or a limit forbids extending the file ahead of them. */
+const UNSUPPORTED = ['EINVAL', 'EFBIG'];
 
 function writeAt(fd: number, bytes: Buffer, position: number): Promise<number> {
   return new Promise((resolve, reject) =>
@@ -96,7 +98,7 @@ export function uncached(file: ValueFile, path: string, memory: AlignedMemory): 
       try {
         if (isDirect && options.sync && position === end && (await append(parts))) return;
       } catch (error) {
-        if (codeOf(error) !== 'EINVAL') throw toStoreError(error, path);
+        if (!UNSUPPORTED.includes(codeOf(error))) throw toStoreError(error, path);
       }
       await endDirectWrites();
       await file.write(parts, position, options);
