@@ -11,8 +11,8 @@ import { BarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
 import type { ResponseStream } from '@barnabas/rpc';
 import type { ImageChanges, MetadataImage, MetadataPublisher, MetadataSource, TopicImage } from '@barnabas/metadata';
-import { minPartitionBytes, requireFit, topicsFrom } from './topic-pages.js';
-import { allBrokers, brokerMessage, listedTopic, topicMessage } from './views.js';
+import { minPartitionBytes, requireFit } from './topic-pages.js';
+import { allBrokers, allTopics, brokerMessage, topicMessage } from './views.js';
 
 /** The state of one watch stream. */
 interface Watcher {
@@ -89,8 +89,8 @@ export class MetadataWatches implements MetadataPublisher {
   #sendFull(watcher: Watcher): void {
     const { image } = this.source;
     const { names, listener } = watcher;
-    const watched = names === undefined ? [...topicsFrom(image)] : namedTopics(image, names);
-    const topics = watched.map((topic) => (names === undefined ? listedTopic : topicMessage)(image, topic));
+    const topics =
+      names === undefined ? allTopics(image) : namedTopics(image, names).map((topic) => topicMessage(image, topic));
     const removedTopics = [...(names ?? [])].filter((name) => image.topics.named(name) === undefined);
     const brokers = allBrokers(image, listener);
     watcher.hasMissedChanges = false;

@@ -12,6 +12,7 @@ import {
   topicNameProblem,
 } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage, TopicImage } from '@barnabas/metadata';
+import { topicsFrom } from './topic-pages.js';
 
 const converted = new WeakMap<TopicImage, v1.Topic>();
 const NONE: never[] = [];
@@ -42,6 +43,11 @@ export function listedTopic(image: MetadataImage, topic: TopicImage): v1.Topic {
     ...(topic.mirror && { lineage: lineageMessage(topic, state) }),
   }));
   return { ...topicHeader(image, topic), partitions };
+}
+
+/** Returns all topics, sorted by name. */
+export function allTopics(image: MetadataImage): v1.Topic[] {
+  return Array.from(topicsFrom(image), (topic) => listedTopic(image, topic));
 }
 
 /** Describes a topic without its partitions. */
