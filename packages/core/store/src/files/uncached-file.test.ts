@@ -46,7 +46,8 @@ function failFourthWrite(error: { code: string } | null) {
     );
   let calls = 0;
   jest.spyOn(fs, 'write').mockImplementation((...args) => {
-    if (++calls === 4) args.at(-1)(error && Object.assign(new Error(error.code), error), 0);
+    const done = args.at(-1) as (error: Error | null, written: number) => void;
+    if (++calls === 4) done(error && Object.assign(new Error(error.code), error), 0);
     else write(...args);
   });
   return () => calls;
