@@ -98,7 +98,7 @@ beforeAll(async () => {
   });
   address = (await node.ready).bootstrap;
   fs.writeFileSync(fileOf('admin.properties'), (blocks('properties')[0] ?? '').replace('127.0.0.1:7600', address));
-  for (const line of blocks('sh').join('').split('\n')) {
+  for (const line of blocks('sh').join('\n').split('\n')) {
     if (/^barnabas (topics create|users set|acls add)/.test(line)) await shell(line);
   }
   await shell('echo hello | barnabas produce clicks');
