@@ -52,10 +52,16 @@ class Drill {
 
   async writeShared(count: number): Promise<void> {
     const value = Buffer.alloc(NEIGHBOUR_BYTES, 'neighbour');
-    for (let written = 0; written < count; written += 64) {
-      const send = (_: unknown, partition: number) => this.#producer.send({ topic: NEIGHBOURS, partition, value });
-      await Promise.all([this.write(64), ...Array.from({ length: NEIGHBOUR_PARTITIONS }, send)]);
-    }
+    let isDone = false;
+    // The neighbours never pause, because records that the journal writes by themselves go to no shared file.
+    const sendAll = async (_: unknown, partition: number): Promise<void> => {
+      while (!isDone) await this.#producer.send({ topic: NEIGHBOURS, partition, value });
+    };
+    const writeAll = async (): Promise<void> => {
+      for (let written = 0; written < count; written += 64) await this.write(64);
+    };
+    const neighbours = Array.from({ length: NEIGHBOUR_PARTITIONS }, sendAll);
+    await Promise.all([writeAll().finally(() => (isDone = true)), ...neighbours]);
   }
 
   async underLoad(work: () => Promise<void>): Promise<void> {
