@@ -72,3 +72,4 @@ export { withoutSupportTopics } from './admin/component-topics.js';
 export { listUnwritablePartitions } from './admin/offline-partitions.js';
 export { describeExistingTopics, listTopicSummaries, summarizeTopics } from './admin/topic-summaries.js';
 export type { TopicSummary } from './admin/topic-summaries.js';
+export { forExistingGroups } from './admin/existing-groups.js';

@@ -13,6 +13,7 @@ import type {
   ConfigSource,
   ShareGroupConfig,
 } from '@barnabas/client';
+import { forExistingGroups } from '@barnabas/client/internals';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { z } from 'zod';
 
@@ -111,22 +112,23 @@ const isPlainSetting = (entry: [string, unknown]): entry is [string, string | nu
 /** Share group state, limited to the topics in the backup. */
 export async function shareGroupsOf(admin: Admin, topics: ReadonlySet<string>): Promise<ClusterState['shareGroups']> {
   const groups = admin.shareGroups();
-  const described = await groups.describe((await groups.list()).map(({ groupId }) => groupId));
-  return Promise.all(
-    described.map(async ({ groupId, config }) => {
-      const state = await readShareGroupState(admin, groupId);
-      const partitions = state.partitions.filter(({ topic }) => topics.has(topic));
-      return {
-        groupId,
-        // Earlier releases cannot parse the other settings, which are also in `state`.
-        config: Object.fromEntries(Object.entries(config).filter(isPlainSetting)),
-        starts: partitions
-          .filter(({ deadLetters }) => deadLetters !== true)
-          .map(({ topic, partition, startOffset }) => ({ topic, partition, startOffset })),
-        state: Buffer.from(v1.ShareGroupState.encode({ ...state, partitions }).finish()).toString('base64'),
-      };
-    }),
-  );
+  const listed = (await groups.list()).map(({ groupId }) => groupId);
+  const saved: ClusterState['shareGroups'] = [];
+  for (const { groupId, config } of await forExistingGroups(listed, (ids) => groups.describe(ids))) {
+    const [state] = await forExistingGroups([groupId], async () => [await readShareGroupState(admin, groupId)]);
+    if (state === undefined) continue;
+    const partitions = state.partitions.filter(({ topic }) => topics.has(topic));
+    saved.push({
+      groupId,
+      // Earlier releases cannot parse the other settings, which are also in `state`.
+      config: Object.fromEntries(Object.entries(config).filter(isPlainSetting)),
+      starts: partitions
+        .filter(({ deadLetters }) => deadLetters !== true)
+        .map(({ topic, partition, startOffset }) => ({ topic, partition, startOffset })),
+      state: Buffer.from(v1.ShareGroupState.encode({ ...state, partitions }).finish()).toString('base64'),
+    });
+  }
+  return saved;
 }
 
 /** Moves the positions back that lie beyond a partition's copy. They would skip the records written after a restore. */

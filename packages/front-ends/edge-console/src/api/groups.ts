@@ -1,7 +1,7 @@
 /** Console API for consumer groups: lag, offset resets, and the groups that are streams applications. */
 import { paceVerdict, explainLag } from '@barnabas/client';
 import type { Admin, OffsetSpec } from '@barnabas/client';
-import { listTopicSummaries } from '@barnabas/client/internals';
+import { forExistingGroups, listTopicSummaries } from '@barnabas/client/internals';
 import { TIME_FORMS, parseMoment } from '@barnabas/common/text';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { z } from 'zod';
@@ -17,9 +17,9 @@ const MAX_LAGS = 200;
 
 export const pages: Readonly<Record<string, Page>> = {
   groups: (view) => groups(view),
-  /** The lag in records of the requested groups, by group id. */
+  /** The lag in records of those requested groups that exist, by group id. */
   lags: async ({ client }, parameters) => {
-    const lags = await client.admin().groupLag(parameters.names('groups', MAX_LAGS));
+    const lags = await forExistingGroups(parameters.names('groups', MAX_LAGS), (ids) => client.admin().groupLag(ids));
     return Object.fromEntries(lags.map(({ groupId, partitions }) => [groupId, sumOf(partitions)]));
   },
   group: (view, parameters) => group(view, parameters.text('group')),
@@ -223,7 +223,7 @@ async function applications(admin: Admin) {
       break;
     }
   }
-  const lags = await part(admin.groupLag([...internal.keys()].slice(0, MAX_LAGS)));
+  const lags = await part(forExistingGroups([...internal.keys()].slice(0, MAX_LAGS), (shown) => admin.groupLag(shown)));
   if (!('value' in lags)) return lags;
   return {
     value: lags.value.map(({ groupId: id, state, members, partitions }) => ({

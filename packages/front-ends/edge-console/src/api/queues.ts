@@ -1,7 +1,7 @@
 /** Console API for queues, which are share groups: their state, history and controls. */
 import { pauseShareGroup, resumeShareGroup } from '@barnabas/client';
 import type { Admin, RecordFilter, ShareGroupControls, ShareGroupDescription } from '@barnabas/client';
-import { totalRecords } from '@barnabas/client/internals';
+import { forExistingGroups, totalRecords } from '@barnabas/client/internals';
 import { describeUnsupported, supports } from '@barnabas/metadata';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { z } from 'zod';
@@ -23,7 +23,7 @@ export const pages: Readonly<Record<string, Page>> = {
     const listed = await listQueues(view);
     // Brokers of earlier releases report no totals.
     const ids = listed.flatMap(({ groupId, depth }) => (depth === undefined ? groupId : [])).slice(0, MAX_DESCRIBED);
-    const described = await part(ids.length === 0 ? Promise.resolve([]) : admin.describe(ids));
+    const described = await part(forExistingGroups(ids, (existing) => admin.describe(existing)));
     const groupsById = new Map(
       'value' in described ? described.value.map((item) => [item.groupId, item] as const) : [],
     );

@@ -102,6 +102,9 @@ const ISOLATION_LEVELS = {
 /** The value of group.share.partition.max.record.locks for brokers that do not report it. */
 const DEFAULT_RECORD_LOCKS = 2_000;
 
+/** Nodes reject a request that names more groups. */
+const MAX_GROUPS_PER_CALL = 1_000;
+
 type Stub = ServiceClient<typeof v1.ShareServiceDefinition>;
 
 /** Administers share groups. Obtain it from `Admin.shareGroups`. */
@@ -126,8 +129,8 @@ export class ShareGroupAdmin {
 
   /** Describes groups, in request order. Rejects with GROUP_ID_NOT_FOUND if one does not exist. */
   async describe(groupIds: readonly string[]): Promise<readonly ShareGroupDescription[]> {
-    const { groups } = await this.#call(async (stub, options) =>
-      settled(await stub.describeShareGroups({ groupIds: [...groupIds] }, options)),
+    const groups = await this.#callEach(groupIds, (stub, request, options) =>
+      stub.describeShareGroups(request, options),
     );
     return mapResults(groups, toDescription);
   }
@@ -177,9 +180,7 @@ export class ShareGroupAdmin {
 
   /** Deletes groups and their progress. Rejects with NON_EMPTY_GROUP if a group has consumers. */
   async delete(groupIds: readonly string[]): Promise<void> {
-    const { groups } = await this.#call(async (stub, options) =>
-      settled(await stub.deleteShareGroups({ groupIds: [...groupIds] }, options)),
-    );
+    const groups = await this.#callEach(groupIds, (stub, request, options) => stub.deleteShareGroups(request, options));
     mapResults(groups, () => undefined);
   }
 
@@ -205,6 +206,20 @@ export class ShareGroupAdmin {
   /** @internal For the functions in share-group-state.ts and share-operations.ts. */
   static call<T>(groups: ShareGroupAdmin, run: (stub: Stub, options: CallOptions) => Promise<T>): Promise<T> {
     return groups.#call(run);
+  }
+
+  /** Returns a result for each group, in order. */
+  async #callEach<Result extends { readonly error?: v1.Error | undefined }>(
+    groupIds: readonly string[],
+    send: (stub: Stub, request: { groupIds: string[] }, options: CallOptions) => Promise<{ groups: Result[] }>,
+  ): Promise<readonly Result[]> {
+    const results: Result[] = [];
+    for (let start = 0; start < groupIds.length; start += MAX_GROUPS_PER_CALL) {
+      const request = { groupIds: groupIds.slice(start, start + MAX_GROUPS_PER_CALL) };
+      const { groups } = await this.#call(async (stub, options) => settled(await send(stub, request, options)));
+      results.push(...groups);
+    }
+    return results;
   }
 
   #call<T>(run: (stub: Stub, options: CallOptions) => Promise<T>): Promise<T> {

@@ -2,6 +2,7 @@ import { getEventListeners } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { Admin } from '@barnabas/client';
 import { onMethod, runUntil, settle, testEnvironment, times } from '@barnabas/client/testing';
 import { v1 } from '@barnabas/protocol';
 import { FakeClusterCli } from '../../test-kit/fake-cluster-cli.js';
@@ -150,6 +151,25 @@ describe('describe', () => {
     expect((await groups('describe', 'g', '--all-groups')).code).toBe(2);
     expect((await groups('describe', 'g', '--members', '--state')).code).toBe(2);
   });
+});
+
+test.each([
+  'describe',
+  'describe --state',
+  'explain',
+  'watch --count 1',
+  'reset-offsets --all-topics --to-earliest --execute',
+  'delete --yes',
+])('groups %s --all-groups skips a group that is deleted after it was listed', async (command) => {
+  for (const groupId of ['gone', 'kept']) await commit({ 'clicks/0': 1 }, groupId);
+  const client = cli.client();
+  const listed = await client.admin().listGroups();
+  await client.admin().deleteGroups(['gone']);
+  const list = jest.spyOn(Admin.prototype, 'listGroups').mockResolvedValue(listed);
+  const { code, out } = await groups(...command.split(' '), '--all-groups').finally(() => list.mockRestore());
+  expect([code, out]).toEqual([0, expect.stringContaining('kept')]);
+  expect((await client.admin().listGroups()).map(({ groupId }) => groupId)).not.toContain('gone');
+  await client.close();
 });
 
 describe('delete', () => {

@@ -1,8 +1,9 @@
 /** `barnabas groups list|describe|delete|delete-offsets`. See reset.ts for resets and watch.ts for live lag. */
 import type { Admin, AdminCallOptions, GroupState } from '@barnabas/client';
+import { forExistingGroups } from '@barnabas/client/internals';
 import { count } from '@barnabas/common/quantities';
 import type { Action, CommandContext } from '../../context/command-context.js';
-import { CliError, EXIT_FAILED, EXIT_OK, UsageError } from '../../terminal/errors.js';
+import { CliError, EXIT_FAILED, EXIT_OK, hasCode, UsageError } from '../../terminal/errors.js';
 import { lagJson } from './group-json.js';
 import { membersTable, offsetsTable, statesTable } from './lag-table.js';
 import { partitionsOf } from '../../options/topic-selection.js';
@@ -50,7 +51,7 @@ export const describeGroups: Action<DescribeFlags> = async (context, args, flags
     const ids = await namedGroups(admin, args, flags);
     if (ids.length === 0 && !context.json) context.note('no groups found');
     if (flags.members === true || flags.state === true) {
-      const groups = await admin.describeGroups(ids);
+      const groups = await forSelectedGroups(ids, flags, (groupIds) => admin.describeGroups(groupIds));
       if (context.json) context.output.json(groups);
       else if (flags.state === true) print(context, groups, statesTable);
       else
@@ -62,7 +63,7 @@ export const describeGroups: Action<DescribeFlags> = async (context, args, flags
       if (!context.json) noteEmpty(context, groups);
       return;
     }
-    const groups = await admin.groupLag(ids);
+    const groups = await forSelectedGroups(ids, flags, (groupIds) => admin.groupLag(groupIds));
     if (context.json) context.output.json(groups.map(lagJson));
     else {
       print(
@@ -107,6 +108,15 @@ export async function namedGroups(
   return (await admin.listGroups(options)).map(({ groupId }) => groupId);
 }
 
+/** A named group must exist, whereas --all-groups skips a group that was deleted after it was listed. */
+export function forSelectedGroups<T>(
+  groupIds: readonly string[],
+  { allGroups = false }: GroupsFlags,
+  call: (groupIds: readonly string[]) => Promise<readonly T[]>,
+): Promise<readonly T[]> {
+  return allGroups ? forExistingGroups(groupIds, call) : call(groupIds);
+}
+
 /** Continues after a failure, so that one group with members does not block the others. */
 export const deleteGroups: Action<GroupsFlags & ConfirmFlags> = async (context, args, flags) => {
   return context.withClient(async (client) => {
@@ -121,6 +131,7 @@ export const deleteGroups: Action<GroupsFlags & ConfirmFlags> = async (context, 
           await admin.deleteGroups([groupId]);
           return { groupId, error: undefined };
         } catch (error) {
+          if (flags.allGroups === true && hasCode(error, 'GROUP_ID_NOT_FOUND')) return { groupId, error: undefined };
           // If there is only one group, its failure fails the command.
           if (ids.length === 1) throw error;
           return { groupId, error: error as Error & { readonly errorName?: string } };

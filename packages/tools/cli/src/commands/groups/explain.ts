@@ -5,7 +5,7 @@ import { countPassedRecords } from '@barnabas/client/internals';
 import { sleepUnlessAborted } from '@barnabas/common/system';
 import type { Action } from '../../context/command-context.js';
 import { totalsOf } from './lag-table.js';
-import { namedGroups } from './actions.js';
+import { forSelectedGroups, namedGroups } from './actions.js';
 import type { GroupsFlags } from './actions.js';
 
 interface ExplainFlags extends GroupsFlags {
@@ -17,7 +17,9 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
     const admin = client.admin();
     const ids = await namedGroups(admin, args, flags);
     if (ids.length === 0) context.note('no groups found');
-    const before = await admin.groupLag(ids);
+    const sample = (selected: readonly string[]) =>
+      forSelectedGroups(selected, flags, (groupIds) => admin.groupLag(groupIds));
+    const before = await sample(ids);
     const startedAt = performance.now();
     // One sample is enough for a group that has no members or no lag.
     const laggingGroups = before
@@ -29,7 +31,7 @@ export const explainGroups: Action<ExplainFlags> = async (context, args, flags) 
       await sleepUnlessAborted(flags.watchMs, context.terminal.interrupted);
     }
     const now = new Map(
-      (laggingGroups.length === 0 ? [] : await admin.groupLag(laggingGroups)).map((group) => [group.groupId, group]),
+      (laggingGroups.length === 0 ? [] : await sample(laggingGroups)).map((group) => [group.groupId, group]),
     );
     const seconds = Math.max(1, performance.now() - startedAt) / 1_000;
     for (const [index, first] of before.entries()) {

@@ -80,7 +80,11 @@ export const resetOffsets: Action<ResetFlags> = async (context, args, flags) => 
     const plans: GroupPlan[] = [];
     const missing: string[] = [];
     for (const groupId of ids) {
-      if (!(await assertGroupEmpty(admin, groupId))) missing.push(groupId);
+      if (!(await assertGroupEmpty(admin, groupId))) {
+        // It was deleted after it was listed, and a reset would create it again.
+        if (flags.allGroups === true) continue;
+        missing.push(groupId);
+      }
       const committed = await committedOf(admin, groupId);
       const own = file?.filter((item) => (item.groupId ?? groupId) === groupId);
       const targets =

@@ -15,7 +15,7 @@ import { unlessAborted } from '../../terminal/interruption.js';
 import { formatTable } from '../../terminal/table.js';
 import { Screen } from '../../terminal/screen.js';
 import { formatDuration } from '../../terminal/times.js';
-import { namedGroups } from './actions.js';
+import { forSelectedGroups, namedGroups } from './actions.js';
 import type { GroupsFlags } from './actions.js';
 
 /** A refresh that takes longer is reported as failed, so that the screen does not appear frozen. */
@@ -60,7 +60,9 @@ async function refresh(
 ): Promise<readonly GroupLag[] | undefined> {
   try {
     const options = isFirst ? {} : { timeoutMs: REFRESH_TIMEOUT_MS };
-    return await admin.groupLag(await namedGroups(admin, args, flags, options), options);
+    const ids = await namedGroups(admin, args, flags, options);
+    const lagOf = (groupIds: readonly string[]) => admin.groupLag(groupIds, options);
+    return await (isFirst ? forSelectedGroups(ids, flags, lagOf) : lagOf(ids));
   } catch (error) {
     const { retriable = false, message } = error as Error & { readonly retriable?: boolean };
     // A group may be deleted between being listed and being described.

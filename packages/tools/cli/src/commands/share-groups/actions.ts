@@ -11,6 +11,7 @@ import type { SelectedTopic } from '../../options/topic-selection.js';
 import { requireConfirmation } from '../../context/confirm.js';
 import type { ConfirmFlags } from '../../context/confirm.js';
 import type { TableParts } from '../../terminal/table.js';
+import { forSelectedGroups } from '../groups/actions.js';
 import type { GroupsFlags } from '../groups/actions.js';
 
 interface ListFlags {
@@ -40,7 +41,7 @@ export const describeShareGroups: Action<DescribeFlags> = async (context, args, 
   const { members = false, state = false } = flags;
   const result = await context.withClient(async (client) => {
     const admin = client.admin().shareGroups();
-    return admin.describe(await namedShareGroups(admin, args, flags));
+    return forSelectedGroups(await namedShareGroups(admin, args, flags), flags, (ids) => admin.describe(ids));
   });
   if (context.json) context.output.json(result);
   else if (result.length === 0) context.note('no share groups found');
@@ -199,7 +200,7 @@ export const deleteShareGroups: Action<GroupsFlags & ConfirmFlags> = async (cont
     const ids = await namedShareGroups(admin, args, flags);
     if (ids.length === 0) return ids;
     await requireConfirmation(context, flags, `delete these share groups and their delivery state: ${ids.join(', ')}`);
-    await admin.delete(ids);
+    await forSelectedGroups(ids, flags, (existing) => admin.delete(existing).then(() => []));
     return ids;
   });
   if (context.json) context.output.json({ deleted: groupIds });
