@@ -67,8 +67,10 @@ type DescribeSecurityResponse struct {
 	MetricsRequireCredentials bool `protobuf:"varint,2,opt,name=metrics_require_credentials,json=metricsRequireCredentials,proto3" json:"metrics_require_credentials,omitempty"`
 	// Whether a listener of the node accepts OAuth tokens without sasl.oauthbearer.expected.audience.
 	AcceptsAnyAudience *bool `protobuf:"varint,3,opt,name=accepts_any_audience,json=acceptsAnyAudience,proto3,oneof" json:"accepts_any_audience,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The node's listeners that need no credentials. Absent from earlier releases.
+	OpenListeners *OpenListeners `protobuf:"bytes,4,opt,name=open_listeners,json=openListeners,proto3,oneof" json:"open_listeners,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeSecurityResponse) Reset() {
@@ -122,6 +124,59 @@ func (x *DescribeSecurityResponse) GetAcceptsAnyAudience() bool {
 	return false
 }
 
+func (x *DescribeSecurityResponse) GetOpenListeners() *OpenListeners {
+	if x != nil {
+		return x.OpenListeners
+	}
+	return nil
+}
+
+// Listeners that accept a caller without a password, a token or a client certificate.
+type OpenListeners struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The names of gRPC listeners, such as `PLAINTEXT`, and the keys `kafka.listener` and `postgres.listener`.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenListeners) Reset() {
+	*x = OpenListeners{}
+	mi := &file_barnabas_v1_security_service_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenListeners) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenListeners) ProtoMessage() {}
+
+func (x *OpenListeners) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_security_service_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenListeners.ProtoReflect.Descriptor instead.
+func (*OpenListeners) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_security_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *OpenListeners) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 // An event at the REST API of a Connect worker. Longer strings are truncated to 1,000 characters.
 type ReportConnectEventRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -145,7 +200,7 @@ type ReportConnectEventRequest struct {
 
 func (x *ReportConnectEventRequest) Reset() {
 	*x = ReportConnectEventRequest{}
-	mi := &file_barnabas_v1_security_service_proto_msgTypes[2]
+	mi := &file_barnabas_v1_security_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -157,7 +212,7 @@ func (x *ReportConnectEventRequest) String() string {
 func (*ReportConnectEventRequest) ProtoMessage() {}
 
 func (x *ReportConnectEventRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_security_service_proto_msgTypes[2]
+	mi := &file_barnabas_v1_security_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -170,7 +225,7 @@ func (x *ReportConnectEventRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportConnectEventRequest.ProtoReflect.Descriptor instead.
 func (*ReportConnectEventRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_security_service_proto_rawDescGZIP(), []int{2}
+	return file_barnabas_v1_security_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReportConnectEventRequest) GetAction() string {
@@ -224,7 +279,7 @@ type ReportConnectEventResponse struct {
 
 func (x *ReportConnectEventResponse) Reset() {
 	*x = ReportConnectEventResponse{}
-	mi := &file_barnabas_v1_security_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_security_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -236,7 +291,7 @@ func (x *ReportConnectEventResponse) String() string {
 func (*ReportConnectEventResponse) ProtoMessage() {}
 
 func (x *ReportConnectEventResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_security_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_security_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -249,7 +304,7 @@ func (x *ReportConnectEventResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportConnectEventResponse.ProtoReflect.Descriptor instead.
 func (*ReportConnectEventResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_security_service_proto_rawDescGZIP(), []int{3}
+	return file_barnabas_v1_security_service_proto_rawDescGZIP(), []int{4}
 }
 
 var File_barnabas_v1_security_service_proto protoreflect.FileDescriptor
@@ -257,12 +312,16 @@ var File_barnabas_v1_security_service_proto protoreflect.FileDescriptor
 const file_barnabas_v1_security_service_proto_rawDesc = "" +
 	"\n" +
 	"\"barnabas/v1/security_service.proto\x12\vbarnabas.v1\"\x19\n" +
-	"\x17DescribeSecurityRequest\"\xdd\x01\n" +
+	"\x17DescribeSecurityRequest\"\xb8\x02\n" +
 	"\x18DescribeSecurityResponse\x121\n" +
 	"\x14requires_credentials\x18\x01 \x01(\bR\x13requiresCredentials\x12>\n" +
 	"\x1bmetrics_require_credentials\x18\x02 \x01(\bR\x19metricsRequireCredentials\x125\n" +
-	"\x14accepts_any_audience\x18\x03 \x01(\bH\x00R\x12acceptsAnyAudience\x88\x01\x01B\x17\n" +
-	"\x15_accepts_any_audience\"\x9a\x02\n" +
+	"\x14accepts_any_audience\x18\x03 \x01(\bH\x00R\x12acceptsAnyAudience\x88\x01\x01\x12F\n" +
+	"\x0eopen_listeners\x18\x04 \x01(\v2\x1a.barnabas.v1.OpenListenersH\x01R\ropenListeners\x88\x01\x01B\x17\n" +
+	"\x15_accepts_any_audienceB\x11\n" +
+	"\x0f_open_listeners\"%\n" +
+	"\rOpenListeners\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\x9a\x02\n" +
 	"\x19ReportConnectEventRequest\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
@@ -292,25 +351,27 @@ func file_barnabas_v1_security_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_security_service_proto_rawDescData
 }
 
-var file_barnabas_v1_security_service_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_barnabas_v1_security_service_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_barnabas_v1_security_service_proto_goTypes = []any{
 	(*DescribeSecurityRequest)(nil),    // 0: barnabas.v1.DescribeSecurityRequest
 	(*DescribeSecurityResponse)(nil),   // 1: barnabas.v1.DescribeSecurityResponse
-	(*ReportConnectEventRequest)(nil),  // 2: barnabas.v1.ReportConnectEventRequest
-	(*ReportConnectEventResponse)(nil), // 3: barnabas.v1.ReportConnectEventResponse
-	nil,                                // 4: barnabas.v1.ReportConnectEventRequest.FactsEntry
+	(*OpenListeners)(nil),              // 2: barnabas.v1.OpenListeners
+	(*ReportConnectEventRequest)(nil),  // 3: barnabas.v1.ReportConnectEventRequest
+	(*ReportConnectEventResponse)(nil), // 4: barnabas.v1.ReportConnectEventResponse
+	nil,                                // 5: barnabas.v1.ReportConnectEventRequest.FactsEntry
 }
 var file_barnabas_v1_security_service_proto_depIdxs = []int32{
-	4, // 0: barnabas.v1.ReportConnectEventRequest.facts:type_name -> barnabas.v1.ReportConnectEventRequest.FactsEntry
-	0, // 1: barnabas.v1.SecurityService.DescribeSecurity:input_type -> barnabas.v1.DescribeSecurityRequest
-	2, // 2: barnabas.v1.SecurityService.ReportConnectEvent:input_type -> barnabas.v1.ReportConnectEventRequest
-	1, // 3: barnabas.v1.SecurityService.DescribeSecurity:output_type -> barnabas.v1.DescribeSecurityResponse
-	3, // 4: barnabas.v1.SecurityService.ReportConnectEvent:output_type -> barnabas.v1.ReportConnectEventResponse
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2, // 0: barnabas.v1.DescribeSecurityResponse.open_listeners:type_name -> barnabas.v1.OpenListeners
+	5, // 1: barnabas.v1.ReportConnectEventRequest.facts:type_name -> barnabas.v1.ReportConnectEventRequest.FactsEntry
+	0, // 2: barnabas.v1.SecurityService.DescribeSecurity:input_type -> barnabas.v1.DescribeSecurityRequest
+	3, // 3: barnabas.v1.SecurityService.ReportConnectEvent:input_type -> barnabas.v1.ReportConnectEventRequest
+	1, // 4: barnabas.v1.SecurityService.DescribeSecurity:output_type -> barnabas.v1.DescribeSecurityResponse
+	4, // 5: barnabas.v1.SecurityService.ReportConnectEvent:output_type -> barnabas.v1.ReportConnectEventResponse
+	4, // [4:6] is the sub-list for method output_type
+	2, // [2:4] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_security_service_proto_init() }
@@ -325,7 +386,7 @@ func file_barnabas_v1_security_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_security_service_proto_rawDesc), len(file_barnabas_v1_security_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -83,6 +83,8 @@ export interface ListenerUse {
   readonly isForClients: boolean;
   /** It serves a protocol other than gRPC, which authenticates once per connection. */
   readonly isForConnections?: boolean;
+  /** The configuration key by which users know the listener, if not by its name. */
+  readonly key?: string;
 }
 
 /** The security settings that a server needs for its listener. */
@@ -124,6 +126,7 @@ export class NodeSecurity {
   readonly #connections: ConnectionQuotas;
   readonly #counts: AccessMetrics;
   readonly #listenersWithoutAudience = new Set<string>();
+  readonly #openListeners = new Set<string>();
   #isFollowing = false;
 
   constructor(private readonly options: NodeSecurityOptions) {
@@ -191,7 +194,7 @@ export class NodeSecurity {
   /** Throws a ConfigError that says what is missing. */
   listener(
     { name, host }: Listener,
-    { role, isInternal, isForClients, isForConnections }: ListenerUse,
+    { role, isInternal, isForClients, isForConnections, key }: ListenerUse,
   ): ListenerSecurity {
     const { config, logger } = this.options;
     const ownConfig = this.#configOf(name);
@@ -222,6 +225,9 @@ export class NodeSecurity {
     const nodes = new Set(config['barnabas.node.principals']);
     const clientAuth = ownConfig['ssl.client.auth'];
     const mapping = certificateMapping(ownConfig);
+    const requiresCredentials = authentication !== undefined || (protocol === 'SSL' && clientAuth === 'required');
+    if (!requiresCredentials || (authentication === undefined && acceptsPlaintext))
+      this.#openListeners.add(key ?? name);
     return {
       protocol,
       tls: protocol.endsWith('SSL')
@@ -265,8 +271,8 @@ export class NodeSecurity {
                   return {};
                 },
                 describeSecurity: async () => ({
-                  requiresCredentials:
-                    authentication !== undefined || (protocol === 'SSL' && clientAuth === 'required'),
+                  requiresCredentials,
+                  openListeners: { names: [...this.#openListeners] },
                   acceptsAnyAudience: this.#listenersWithoutAudience.size > 0,
                   metricsRequireCredentials: config['http.metrics.require.credentials'],
                 }),
@@ -385,7 +391,13 @@ export class NodeSecurity {
       return { ...limits, mechanisms, maxReauthMs: ownConfig['connections.max.reauth.ms'] };
     }
     const isPlaintext = this.#protocolOf(name) === 'PLAINTEXT';
-    const use: ListenerUse = { role: 'gateway', isInternal: false, isForClients: true, isForConnections: true };
+    const use: ListenerUse = {
+      role: 'gateway',
+      isInternal: false,
+      isForClients: true,
+      isForConnections: true,
+      key: `${kind}.listener`,
+    };
     // The port logs its own warning if it is unauthenticated.
     const { protocol, tls, identity, logins, connectionAge } = this.listener(
       { name, port, host: isPlaintext ? '127.0.0.1' : host },

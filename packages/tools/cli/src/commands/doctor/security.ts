@@ -33,11 +33,27 @@ export async function securityFacts(
     requiresCredentials: secured.length > 0,
     metricsRequireCredentials: secured.every((node) => node.metricsRequireCredentials),
     acceptsAnyAudience: nodes.some((node) => node.acceptsAnyAudience === true),
+    openListeners: { names: [...new Set(nodes.flatMap((node) => node.openListeners?.names ?? []))].sort() },
   };
 }
 
 export function checkSecurity(facts: v1.DescribeSecurityResponse): readonly Finding[] {
-  return [...checkTokenAudience(facts), ...checkMetrics(facts)];
+  return [...checkListeners(facts), ...checkTokenAudience(facts), ...checkMetrics(facts)];
+}
+
+function checkListeners({ requiresCredentials, openListeners }: v1.DescribeSecurityResponse): readonly Finding[] {
+  const names = openListeners?.names ?? [];
+  if (!requiresCredentials || names.length === 0) return [];
+  return [
+    {
+      check: 'open-listeners',
+      severity: 'warning',
+      text: `some listeners require credentials, but these accept anyone who can reach them: ${names.join(', ')}`,
+      advice:
+        'require a password or a client certificate on each (listener.security.protocol.map), and set kafka.listener instead of --kafka-port',
+      items: names,
+    },
+  ];
 }
 
 function checkMetrics({ metricsRequireCredentials }: v1.DescribeSecurityResponse): readonly Finding[] {

@@ -1,7 +1,8 @@
-/** Groups of users from the command line and from `apply`, and the doctor's warning about metrics, on a secured node. */
+/** Groups of users from the command line and from `apply`, and the doctor's warnings, on a secured node. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { reservePort } from '../../../../../../test/support/ports.js';
 import { passwordOf, SecuredNode } from '../../../../../../test/support/secured-node.js';
 import { until } from '../../../../../../test/support/until.js';
 import { run } from '../../test-kit/captured-terminal.js';
@@ -11,7 +12,12 @@ const profile = path.join(directory, 'admin.properties');
 let secured: SecuredNode;
 
 beforeAll(async () => {
-  secured = await SecuredNode.start();
+  secured = await SecuredNode.start({
+    config: {
+      'kafka.listener': `PLAINTEXT://127.0.0.1:${await reservePort()}`,
+      'postgres.listener': `CLIENT://127.0.0.1:${await reservePort()}`,
+    },
+  });
   const login = ['security.protocol=SASL_PLAINTEXT', 'sasl.username=admin', `sasl.password=${passwordOf('admin')}`];
   writeFileSync(profile, [`bootstrap.servers=${secured.node.bootstrap}`, ...login].join('\n'));
 });
@@ -57,4 +63,9 @@ test('doctor warns that metrics are served without authentication', async () => 
   expect((await barnabas('doctor', '--data-dir', directory)).out).toMatch(
     /warning: security: .*\n.*http.metrics.require.credentials/,
   );
+});
+
+test('doctor names the listeners that need no credentials', async () => {
+  const { out } = await barnabas('doctor', '--data-dir', directory);
+  expect(out).toMatch(/warning: security: .* reach them: CONTROLLER, INTERNAL, kafka.listener\n/);
 });

@@ -18,7 +18,17 @@ export interface DescribeSecurityResponse {
   /** Whether GET /metrics, which names all topics and groups, requires credentials (http.metrics.require.credentials). */
   metricsRequireCredentials: boolean;
   /** Whether a listener of the node accepts OAuth tokens without sasl.oauthbearer.expected.audience. */
-  acceptsAnyAudience?: boolean | undefined;
+  acceptsAnyAudience?:
+    | boolean
+    | undefined;
+  /** The node's listeners that need no credentials. Absent from earlier releases. */
+  openListeners?: OpenListeners | undefined;
+}
+
+/** Listeners that accept a caller without a password, a token or a client certificate. */
+export interface OpenListeners {
+  /** The names of gRPC listeners, such as `PLAINTEXT`, and the keys `kafka.listener` and `postgres.listener`. */
+  names: string[];
 }
 
 /** An event at the REST API of a Connect worker. Longer strings are truncated to 1,000 characters. */
@@ -85,7 +95,12 @@ export const DescribeSecurityRequest = {
 };
 
 function createBaseDescribeSecurityResponse(): DescribeSecurityResponse {
-  return { requiresCredentials: false, metricsRequireCredentials: false, acceptsAnyAudience: undefined };
+  return {
+    requiresCredentials: false,
+    metricsRequireCredentials: false,
+    acceptsAnyAudience: undefined,
+    openListeners: undefined,
+  };
 }
 
 export const DescribeSecurityResponse = {
@@ -98,6 +113,9 @@ export const DescribeSecurityResponse = {
     }
     if (message.acceptsAnyAudience !== undefined) {
       writer.uint32(24).bool(message.acceptsAnyAudience);
+    }
+    if (message.openListeners !== undefined) {
+      OpenListeners.encode(message.openListeners, writer.uint32(34).fork()).ldelim();
     }
     return writer;
   },
@@ -130,6 +148,13 @@ export const DescribeSecurityResponse = {
 
           message.acceptsAnyAudience = reader.bool();
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.openListeners = OpenListeners.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -147,6 +172,54 @@ export const DescribeSecurityResponse = {
     message.requiresCredentials = object.requiresCredentials ?? false;
     message.metricsRequireCredentials = object.metricsRequireCredentials ?? false;
     message.acceptsAnyAudience = object.acceptsAnyAudience ?? undefined;
+    message.openListeners = (object.openListeners !== undefined && object.openListeners !== null)
+      ? OpenListeners.fromPartial(object.openListeners)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseOpenListeners(): OpenListeners {
+  return { names: [] };
+}
+
+export const OpenListeners = {
+  encode(message: OpenListeners, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): OpenListeners {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseOpenListeners();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.names.push(reader.string());
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<OpenListeners>): OpenListeners {
+    return OpenListeners.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OpenListeners>): OpenListeners {
+    const message = createBaseOpenListeners();
+    message.names = object.names?.map((e) => e) || [];
     return message;
   },
 };
