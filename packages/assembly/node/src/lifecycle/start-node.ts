@@ -107,6 +107,8 @@ export interface RunningNode {
   readonly hasConsole: boolean;
   /** The address of the gateway's PostgreSQL listener, if it has one. */
   readonly postgres: Address | undefined;
+  /** The address that the node advertises to Kafka clients, if it has a listener for them. */
+  readonly kafka?: Address | undefined;
   /** The bootstrap address for clients: the gateway, or else the broker. Undefined on a controller-only node. */
   readonly bootstrap: string | undefined;
   /** Whether all databases use the node's current key, or it has no key. Throws if re-encryption has failed. */
@@ -364,6 +366,7 @@ async function startRoles(
     isHttpSecure: node['http.ssl.enable'],
     hasConsole: made.gateway?.hasPages === true,
     postgres: made.gateway?.edgePorts.find(({ name }) => name === 'postgres')?.address,
+    kafka: kafka?.endpoints[0],
     bootstrap: front === undefined ? undefined : formatAddress(reachable(front)),
     get brokers() {
       return brokers?.running ?? [];

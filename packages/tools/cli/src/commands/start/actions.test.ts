@@ -45,7 +45,9 @@ test('start prints its addresses, stops gracefully on interrupt, and releases it
 
 test('start prints a readable summary with the console URL and next steps', async () => {
   const interruption = new AbortController();
-  const { ended, firstOutput } = await start([], { interrupted: interruption.signal });
+  const kafkaPort = String(await reservePort());
+  const { ended, firstOutput } = await start(['--kafka-port', kafkaPort], { interrupted: interruption.signal });
+  expect(firstOutput).toContain(`\n  kafka       127.0.0.1:${kafkaPort}\n`);
   expect(firstOutput).toMatch(/^Barnabas is running; data in .*\n {2}controller +127\.0\.0\.1:\d+\n {2}broker +127/);
   expect(firstOutput).toMatch(/\n {2}console +http:\/\/127\.0\.0\.1:\d+\/ /);
   expect(firstOutput).toMatch(/\n {2}echo hello \| .+ produce greetings\n {2}.+ consume greetings --from-beginning\n/);

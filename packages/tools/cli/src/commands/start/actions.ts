@@ -5,6 +5,7 @@
  * second ends the process immediately (terminal.ts).
  */
 import path from 'node:path';
+import { formatAddress } from '@barnabas/common/config';
 import type { LogLevel } from '@barnabas/common/node';
 import { chooseRoles, layersOf, NodeLogLevel, readyReport, runNode } from '@barnabas/node';
 import type { NodeFlags, RunningNode } from '@barnabas/node';
@@ -54,6 +55,10 @@ function announce(context: CommandContext, node: RunningNode): void {
         ? brokers.map((broker) => [`broker ${broker.id}`, broker.address] as const)
         : [[role, address] as const],
     );
+    for (const name of ['kafka', 'postgres'] as const) {
+      const address = node[name];
+      if (address !== undefined) places.push([name, formatAddress(address)]);
+    }
     if (http !== undefined) places.push(['http', `${scheme}://${http} (/health/ready, /metrics)`]);
     const site = http === undefined || !node.hasConsole ? undefined : `${scheme}://${http}/`;
     if (site !== undefined) places.push(['console', `${site} (open it in a browser)`]);
