@@ -56,6 +56,15 @@ function failFourthWrite(error: { code: string } | null) {
 test('appends of any size can be read at once, and the closed file has nothing else', writeAll);
 
 (process.platform === 'linux' ? describe : describe.skip)('direct writes', () => {
+  test('are all accepted if the file system supports them', async () => {
+    const flags = fs.constants.O_WRONLY | fs.constants.O_CREAT | fs.constants.O_DIRECT;
+    const probe = await fs.promises.open(join(directory, 'probe'), flags).catch(() => undefined);
+    await probe?.close();
+    const direct = jest.spyOn(fs, 'write');
+    await writeAll();
+    expect(direct).toHaveBeenCalledTimes(probe === undefined ? 0 : SIZES.length);
+  });
+
   test.each([
     ['rejected', { code: 'EINVAL' }],
     ['short', null],
