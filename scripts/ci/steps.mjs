@@ -125,7 +125,7 @@ const untimed = {
     feature: [`${CONTROLLER}/core/quorum-recovery.ts`, `${CLI}/commands/storage/recover.ts`, 'docs/recovery.md'],
   },
   upgrade: {
-    run: 'suite upgrade --from 0.2.0 --short',
+    run: 'suite upgrade --from 0.3.0 --short',
     full: 'suite upgrade',
     feature: ['proto/barnabas/internal', `${CONTROLLER}/core/feature-control.ts`],
   },

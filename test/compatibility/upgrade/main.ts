@@ -2,8 +2,8 @@
  * `npm run suite -- upgrade`: rolling upgrades from earlier releases, while a client of the old release writes and
  * reads. Exits with status 1 on failure.
  *
- *   0.2.0                The cluster is upgraded, rolled back and upgraded again. After `barnabas features upgrade`, a
- *                        0.2.0 node of each role exits with an explanation, and then starts with this release.
+ *   0.3.0, 0.2.0         The cluster is upgraded, rolled back and upgraded again. After `barnabas features upgrade`, an
+ *                        old node of each role exits with an explanation, and then starts with this release.
  *   before-transactions  Transactions cannot be enabled until every node supports them, and work afterwards.
  *
  *   --from a,b     only these releases
@@ -23,6 +23,7 @@ import { MixedCluster, TIMEOUT_MS } from './mixed-cluster.js';
 import { oldRelease } from './old-release.js';
 
 const RELEASES = {
+  '0.3.0': { ...findRelease('0.3.0'), cli: 'packages/tools/cli', scenario: rollBackUntilFeaturesAreRaised },
   '0.2.0': { ...findRelease('0.2.0'), cli: 'packages/tools/cli', scenario: rollBackUntilFeaturesAreRaised },
   'before-transactions': { commit: '7e85dcc', cli: 'packages/cli', scenario: enableTransactions },
 };
