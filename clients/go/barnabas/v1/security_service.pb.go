@@ -67,7 +67,8 @@ type DescribeSecurityResponse struct {
 	MetricsRequireCredentials bool `protobuf:"varint,2,opt,name=metrics_require_credentials,json=metricsRequireCredentials,proto3" json:"metrics_require_credentials,omitempty"`
 	// Whether a listener of the node accepts OAuth tokens without sasl.oauthbearer.expected.audience.
 	AcceptsAnyAudience *bool `protobuf:"varint,3,opt,name=accepts_any_audience,json=acceptsAnyAudience,proto3,oneof" json:"accepts_any_audience,omitempty"`
-	// The node's listeners that need no credentials. Absent from earlier releases.
+	// The node's listeners that need no credentials, except internal ones on a loopback address. Absent from earlier
+	// releases.
 	OpenListeners *OpenListeners `protobuf:"bytes,4,opt,name=open_listeners,json=openListeners,proto3,oneof" json:"open_listeners,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -226,8 +226,9 @@ export class NodeSecurity {
     const clientAuth = ownConfig['ssl.client.auth'];
     const mapping = certificateMapping(ownConfig);
     const requiresCredentials = authentication !== undefined || (protocol === 'SSL' && clientAuth === 'required');
-    if (!requiresCredentials || (authentication === undefined && acceptsPlaintext))
-      this.#openListeners.add(key ?? name);
+    const isOpen = !requiresCredentials || (authentication === undefined && acceptsPlaintext);
+    // A single server keeps its internal listeners on the loopback address instead (docs/one-server.md).
+    if (isOpen && !(isInternal && isLoopback(host))) this.#openListeners.add(key ?? name);
     return {
       protocol,
       tls: protocol.endsWith('SSL')

@@ -65,7 +65,7 @@ test('doctor warns that metrics are served without authentication', async () => 
   );
 });
 
-test('doctor names the listeners that need no credentials', async () => {
+test('doctor names the listeners that need no credentials, except internal ones on the loopback address', async () => {
   const { out } = await barnabas('doctor', '--data-dir', directory);
-  expect(out).toMatch(/warning: security: .* reach them: CONTROLLER, INTERNAL, kafka.listener\n/);
+  expect(out).toMatch(/warning: security: .* reach them: kafka.listener\n/);
 });

@@ -21,7 +21,10 @@ export interface DescribeSecurityResponse {
   acceptsAnyAudience?:
     | boolean
     | undefined;
-  /** The node's listeners that need no credentials. Absent from earlier releases. */
+  /**
+   * The node's listeners that need no credentials, except internal ones on a loopback address. Absent from earlier
+   * releases.
+   */
   openListeners?: OpenListeners | undefined;
 }
 
