@@ -2,7 +2,7 @@
 name: barnabas
 
 x-container: &container
-  image: barnabas:0.3.0
+  image: barnabas:0.4.0
   pull_policy: never # build the image first
   restart: unless-stopped
   stop_grace_period: 40s

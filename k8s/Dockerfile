@@ -1,5 +1,5 @@
 # One image with four commands: barnabas, barnabas-broker, barnabas-controller and barnabas-gateway.
-#   docker build -f k8s/Dockerfile --build-arg SOURCE_COMMIT=$(git rev-parse HEAD) -t barnabas:0.3.0 .
+#   docker build -f k8s/Dockerfile --build-arg SOURCE_COMMIT=$(git rev-parse HEAD) -t barnabas:0.4.0 .
 # docs/containers.md shows how to run it. The base image is pinned by digest; to update it, see k8s/README.md#the-image.
 ARG NODE_IMAGE=node:26.10.0-bookworm-slim@sha256:662933cf47f013bc8e4beb31a6116448427a82057ba7c42c97e4c5ba766504c2
 FROM ${NODE_IMAGE} AS build

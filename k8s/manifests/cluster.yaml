@@ -6,9 +6,9 @@ kind: PodDisruptionBudget
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -27,9 +27,9 @@ kind: PodDisruptionBudget
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -48,9 +48,9 @@ kind: PodDisruptionBudget
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -69,9 +69,9 @@ kind: ConfigMap
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -140,9 +140,9 @@ kind: ConfigMap
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -213,9 +213,9 @@ kind: ConfigMap
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -279,9 +279,9 @@ kind: Service
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -305,9 +305,9 @@ kind: Service
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -332,9 +332,9 @@ kind: Service
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -360,9 +360,9 @@ kind: Deployment
 metadata:
   name: barnabas-gateway
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: gateway
@@ -420,7 +420,7 @@ spec:
               app.kubernetes.io/component: gateway
       containers:
         - name: gateway
-          image: barnabas:0.3.0
+          image: barnabas:0.4.0
           imagePullPolicy: IfNotPresent
           command: [barnabas-gateway]
           args:
@@ -501,9 +501,9 @@ kind: StatefulSet
 metadata:
   name: barnabas-broker
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: broker
@@ -560,7 +560,7 @@ spec:
               app.kubernetes.io/component: broker
       containers:
         - name: broker
-          image: barnabas:0.3.0
+          image: barnabas:0.4.0
           imagePullPolicy: IfNotPresent
           command: [barnabas-broker]
           args:
@@ -662,9 +662,9 @@ kind: StatefulSet
 metadata:
   name: barnabas-controller
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: controller
@@ -721,7 +721,7 @@ spec:
               app.kubernetes.io/component: controller
       containers:
         - name: controller
-          image: barnabas:0.3.0
+          image: barnabas:0.4.0
           imagePullPolicy: IfNotPresent
           command: [barnabas-controller]
           args:

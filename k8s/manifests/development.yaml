@@ -6,9 +6,9 @@ kind: ConfigMap
 metadata:
   name: barnabas
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: all-in-one
@@ -22,9 +22,9 @@ kind: Service
 metadata:
   name: barnabas
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: all-in-one
@@ -55,9 +55,9 @@ kind: StatefulSet
 metadata:
   name: barnabas
   labels:
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: barnabas-0.3.0
+    helm.sh/chart: barnabas-0.4.0
     app.kubernetes.io/name: barnabas
     app.kubernetes.io/instance: barnabas
     app.kubernetes.io/component: all-in-one
@@ -95,7 +95,7 @@ spec:
         runAsUser: 1000
       containers:
         - name: barnabas
-          image: barnabas:0.3.0
+          image: barnabas:0.4.0
           imagePullPolicy: IfNotPresent
           args:
             - start
