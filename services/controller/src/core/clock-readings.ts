@@ -15,7 +15,7 @@ import type { internal } from '@barnabas/protocol';
 
 /** A fenced broker's reading counts for this long. */
 const READING_LIFETIME_MS = 30_000;
-/** After a restart of the whole cluster, the first machine waits this long for a second one. */
+/** After a restart of the whole cluster, the machines that have not started yet are awaited for this long. */
 const STARTUP_WAIT_MS = 300_000;
 /** Nodes with the same id or machine name share a clock if their readings are this close. */
 const SAME_CLOCK_MS = 10_000;
@@ -96,9 +96,9 @@ export class ClockReadings {
     const silent = registered.filter(({ id }) => !this.#reports.has(id));
     const isStartup = monotonicMs - (this.#firstAtMs ?? monotonicMs) < STARTUP_WAIT_MS;
     const isFirst = isStartup && !registered.some((broker) => isElsewhere(broker) && this.#reports.has(broker.id));
-    const yetToStart = isFirst ? silent.filter((broker) => broker.fenced && isElsewhere(broker)).length : 0;
+    const yetToStart = isStartup ? silent.filter((broker) => broker.fenced && isElsewhere(broker)).length : 0;
 
-    const isContested = yetToStart > 0 || all.some(({ timeMs }) => timeMs < ownMs - MAX_CLOCK_SKEW_MS);
+    const isContested = (isFirst && yetToStart > 0) || all.some(({ timeMs }) => timeMs < ownMs - MAX_CLOCK_SKEW_MS);
     const mayCountIfShared = ({ timeMs }: internal.ClockReading): boolean => !isContested || !agree(timeMs, ownMs);
     const byMachine = new Map<string, BrokerReading[]>();
     for (const one of all) addTo(byMachine, machineOf(one.place), one);
