@@ -1,5 +1,5 @@
 /** An exactly-once source that has nothing to write for a long time. */
-import { Harness, onMethod, times } from '@barnabas/client/testing';
+import { Harness, onMethod, runUntil, times } from '@barnabas/client/testing';
 import { sleep } from '@barnabas/common';
 import type { Connector, SourceRecord } from '../api/connector.js';
 import { readSourceOffsets } from '../storage/source-offsets.js';
@@ -73,7 +73,9 @@ const storedOffsets = async () => [
 test('renews its transactional id, without storing an offset', async () => {
   let commits = 0;
   harness.cluster.intercept(({ method }) => void (commits += Number(method === 'EndTransaction')));
-  await harness.pass(HOUR_MS + 60_000);
+  // `harness.pass` would take 366,000 steps.
+  const { environment } = harness;
+  await runUntil(environment, sleep(environment.timers, HOUR_MS + 60_000), { stepMs: 250, limitMs: 2 * HOUR_MS });
   expect([commits, await storedOffsets()]).toEqual([1, []]);
 });
 
