@@ -17,6 +17,8 @@ const PATCHES = {
 
 module.exports = {
   rootDir: __dirname,
+  // Names the cache of compiled sources. By default, each configuration file would get its own.
+  id: 'barnabas',
   testMatch: ['<rootDir>/{packages/*,services}/*/src/**/*.test.ts', '<rootDir>/test/**/*.test.ts'],
   transform: { '^.+\\.ts$': compile('typescript'), [`${MODULES}.+\\.js$`]: compile('ecmascript') },
   transformIgnorePatterns: [`/(?!${MODULES})node_modules/`],

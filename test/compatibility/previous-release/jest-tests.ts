@@ -46,7 +46,15 @@ export const jestTestsOf =
   };
 
 async function runJest(stage: Stage, fileCount: number): Promise<Failure[]> {
-  const overrides = { roots: [stage.root], testMatch: ['**/*.test.ts'], modulePathIgnorePatterns: [] };
+  const overrides = {
+    roots: [stage.root],
+    testMatch: ['**/*.test.ts'],
+    modulePathIgnorePatterns: [],
+    // CI runs this suite at a low priority, and the hook that starts a node also loads the code of its roles.
+    testTimeout: 600_000,
+    // After a hook has failed, its node may still run, and would keep Jest from exiting.
+    forceExit: true,
+  };
   const base = JSON.stringify(path.join(repository, 'jest.config.cjs'));
   stage.write('jest.config.cjs', `module.exports = { ...require(${base}), ...${JSON.stringify(overrides)} };\n`);
   const jest = path.join(repository, 'node_modules', 'jest', 'bin', 'jest.js');
