@@ -121,6 +121,35 @@ test('the aborted transactions of a damaged segment end are found in tiered stor
   ]);
 });
 
+test.each([
+  ['the last', 'damaged'],
+  ['the last', 'missing'],
+  ['every', 'damaged'],
+])('no record is lost if %s end of the tiered segments is %s', async (which, how) => {
+  const log = await world.open(CONFIG);
+  const producer = { producerId: 77, producerEpoch: 0, baseSequence: 0, isTransactional: true };
+  const values = await fill(log, 4, 0);
+  log.appendAsFollower(batchOf(['aborted'], { ...producer, baseOffset: 4, partitionLeaderEpoch: 0 }));
+  log.appendAsFollower(markerOf({ outcome: 'abort', baseOffset: 5, partitionLeaderEpoch: 0 }));
+  values.push(...(await fill(log, 3, 1)));
+  const tieredTo = await upload(log);
+  expect([tieredTo > 5, log.tier?.localStartOffset]).toEqual([true, tieredTo]);
+  await world.stop();
+  const store = await world.memory.open(ORDERS_LOCATION);
+  for (const { key, value } of (await store.readChunk({ chunkBytes: 1_000_000 })).entries) {
+    const { offset = 0, kind } = decodeKey(key) ?? {};
+    if (kind !== 'segmentEnd' || offset < (which === 'the last' ? tieredTo : 1)) continue;
+    const damaged = { type: 'put', key, value: Buffer.from(value).fill(7, value.length - 2) } as const;
+    await store.write([how === 'missing' ? { type: 'del', key } : damaged], { sync: true });
+  }
+  await store.close();
+  const recovered = await acceptLoss();
+  expect((await readAll(recovered)).filter((value) => /^\d-/.test(value))).toEqual(values);
+  const request = { offset: 4, maxOffset: 5, maxBytes: 1000, minOneBatch: true };
+  expect(valuesOf((await recovered.read(request)).batches)).toEqual(['aborted']);
+  expect(valuesOf((await recovered.read({ ...request, committedOnly: true })).batches)).toEqual([]);
+});
+
 test('records after a missing object are reported, and do not reappear later', async () => {
   const old = await lost.open(CONFIG);
   const values = (await fill(old, 20, 0)).slice(0, 3);

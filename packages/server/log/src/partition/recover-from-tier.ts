@@ -1,7 +1,7 @@
 /**
  * Rebuilds a log from tiered storage before its loss is repaired, if the objects reach further than the local files.
  * Objects hold only batches, so each is read once to derive epochs, timestamps, producers and aborted transactions.
- * Gaps within the local files are filled from the objects too.
+ * Gaps within the local files, and the damaged ends of tiered segments, are restored from the objects too.
  * An interrupted recovery can be repeated. Protocol: docs/protocols/partition-log.md, section 10.
  */
 import { formatPartition, partitionDataId } from '@barnabas/common';
@@ -39,6 +39,8 @@ export async function recoverFromTier(
   const objects = listed.filter((one) => one.endOffset > logStartOffset && one.leaderEpoch <= maxLeaderEpoch);
   if (objects.length === 0) return localStartOffset;
   const local = await scanLog(isStored ? storage : undefined, options);
+  if (local.endOffset >= localStartOffset)
+    await restoreSegmentEnds(remote, objects, local, environment, options).catch(fail);
   if (objects.every(({ endOffset }) => endOffset <= local.endOffset)) return localStartOffset;
 
   logger.info('Reading tiered storage to recover a partition log', { partition, objects: objects.length });
@@ -70,6 +72,33 @@ export async function recoverFromTier(
   }
   logger.info('Recovered a partition log from tiered storage', { partition, from: part.logStartOffset, to: endOffset });
   return endOffset;
+}
+
+/** Opening a log derives a damaged segment end from the segment's local batches, which a tiered segment no longer has. */
+async function restoreSegmentEnds(
+  remote: RemoteSegments,
+  objects: readonly RemoteSegment[],
+  { segmentEnds, damagedSegmentEnds }: LogScan,
+  environment: LogEnvironment,
+  { localStartOffset, logStartOffset = 0 }: ScanOptions,
+): Promise<void> {
+  const isTiered = (offset: number): boolean => logStartOffset < offset && offset <= localStartOffset;
+  const isLastNeeded = segmentEnds.every((offset) => offset < localStartOffset);
+  const needed = new Set([...damagedSegmentEnds, ...(isLastNeeded ? [localStartOffset] : [])].filter(isTiered));
+  const lastOffset = [...needed].at(-1);
+  if (lastOffset === undefined) return;
+  // Another replica may have uploaded the objects, with other boundaries.
+  const boundaries = [...segmentEnds.filter((offset) => isTiered(offset) && offset < lastOffset), ...needed];
+  const part = await replay(
+    remote,
+    objects,
+    environment,
+    boundaries.sort((a, b) => a - b),
+  );
+  if (part.segments.at(-1)?.endOffset !== lastOffset) return;
+  for (const entries of segmentEndsOf(part))
+    await environment.storage.rewriteSegmentEnds(entries.filter(({ offset }) => needed.has(offset)));
+  await environment.storage.sync();
 }
 
 /**
@@ -114,11 +143,15 @@ function failureOf(log: TopicPartition): (cause: unknown) => never {
   };
 }
 
-/** Follows the objects up to the first gap. Where they overlap, the latest leader's upload is the log's history. */
+/**
+ * Follows the objects up to the first gap. Where they overlap, the latest leader's upload is the log's history.
+ * Segments end where the objects do, or else at the ascending `boundaries`, of which the last also ends the replay.
+ */
 async function replay(
   remote: RemoteSegments,
   objects: readonly RemoteSegment[],
   { clock, limits }: LogEnvironment,
+  boundaries?: readonly number[],
 ): Promise<RemotePart> {
   const state = LogState.at(objects[0]?.baseOffset ?? 0, undefined, []);
   const latestFirst = objects.toSorted((a, b) => b.leaderEpoch - a.leaderEpoch || b.endOffset - a.endOffset);
@@ -126,9 +159,11 @@ async function replay(
   for (;;) {
     const offset = state.logEndOffset;
     const object = latestFirst.find(({ baseOffset, endOffset }) => baseOffset <= offset && offset < endOffset);
-    if (object === undefined) break;
-    await replayObject(remote, object, state, clock.now());
+    const boundary = boundaries?.find((one) => one > offset);
+    if (object === undefined || (boundaries !== undefined && boundary === undefined)) break;
+    await replayObject(remote, object, state, Math.min(object.endOffset, boundary ?? Infinity), clock.now());
     if (state.logEndOffset === offset) break;
+    if (state.logEndOffset < (boundary ?? 0)) continue;
     state.transactions.committed(state.logEndOffset);
     state.producers.expire(clock.now(), limits.producerIdExpirationMs, state.transactions);
     for (const one of state.closeSegment().transactions?.aborted ?? []) aborted.push(one);
@@ -142,10 +177,12 @@ async function replayObject(
   remote: RemoteSegments,
   object: RemoteSegment,
   state: LogState,
+  toOffset: number,
   now: number,
 ): Promise<void> {
-  while (state.logEndOffset < object.endOffset) {
+  while (state.logEndOffset < toOffset) {
     for (const batch of await remote.read(object, state.logEndOffset, READ_BYTES)) {
+      if (state.logEndOffset >= toOffset) return;
       const header = readBatchHeader(batch);
       if (header.baseOffset !== state.logEndOffset || header.partitionLeaderEpoch < state.epochs.latest) return;
       const appendedMs = header.maxTimestamp === -1 ? now : Math.min(now, header.maxTimestamp);

@@ -37,6 +37,7 @@ export interface LogScan {
   readonly storedEpochs: readonly EpochRun[];
   /** The offsets of the intact segment ends. */
   readonly segmentEnds: readonly number[];
+  readonly damagedSegmentEnds: readonly number[];
   readonly unusableKeys: readonly (LogKey | ForeignKey)[];
   /** Batches that are kept with another leader epoch, or with corrected bytes. */
   readonly corrections: readonly Correction[];
@@ -72,6 +73,7 @@ export function hasDamageFrom({ unusableKeys }: LogScan, offset: number): boolea
 class Scanner {
   readonly #gaps: OffsetRange[] = [];
   readonly #segmentEnds: number[] = [];
+  readonly #damagedSegmentEnds: number[] = [];
   readonly #unusableKeys: (LogKey | ForeignKey)[] = [];
   readonly #corrections: Correction[] = [];
   readonly #storedEpochs: EpochRun[] = [];
@@ -119,6 +121,7 @@ class Scanner {
       epochs: this.#epochs,
       storedEpochs: this.#storedEpochs,
       segmentEnds: this.#segmentEnds,
+      damagedSegmentEnds: this.#damagedSegmentEnds,
       unusableKeys: this.#unusableKeys,
       corrections: this.#corrections,
       ...this.#markers.plan(this.#gaps),
@@ -141,7 +144,7 @@ class Scanner {
       return void this.#unusableKeys.push({ offset, kind: 'segmentEnd' });
     this.#advance(offset, offset);
     this.#hasSegmentEnd = true;
-    if (end === undefined) return;
+    if (end === undefined) return void this.#damagedSegmentEnds.push(offset);
     this.#segmentEnds.push(offset);
     this.#markers.segmentEnd(offset, end);
     // It also knows the epochs that started in a gap.
