@@ -25,9 +25,10 @@ export class CarelessOperator {
     private readonly commands: Commands,
   ) {
     const { rng, bug, features } = world;
-    const damage = features.includes('smallDisks') ? (['crashOnFullDisk', 'crashOnFullDisk'] as const) : [];
+    // Most damage is repaired in place, so it takes many crashes until a whole log is replaced.
+    const damage = Array<Action>(features.includes('smallDisks') ? 8 : 0).fill('crashOnFullDisk');
     this.#actions = bug.actions ?? [rng.pick(ACTIONS), ...damage, ...ACTIONS.filter(() => rng.chance(0.35))];
-    this.#maxPauseMs = rng.pick([2000, 5000, 10_000]);
+    this.#maxPauseMs = rng.pick([2000, 5000, 10_000]) / (damage.length > 0 ? 2 : 1);
   }
 
   start(): void {
@@ -103,7 +104,7 @@ export class CarelessOperator {
       case 'corruptBroker':
         return corrupt(world, broker);
       case 'crashOnFullDisk':
-        return this.#crashOnFullDisk(target);
+        return this.#crashOnFullDisk();
       case 'wipeController':
         return wipe(world, rng.pick(controllers));
       case 'rollBackController':
@@ -172,18 +173,25 @@ export class CarelessOperator {
   }
 
   /** Damages the end of a replica, which must then be fetched again. Its source may be no better off. */
-  #crashOnFullDisk({ topic, partition }: TopicPartition): void {
+  #crashOnFullDisk(): void {
     const { world } = this;
     const { rng, brokers } = world;
-    const { replicas = [] } = world.image?.topics.named(topic)?.partitions[partition] ?? {};
-    const holders = brokers.filter(({ id }) => replicas.includes(id));
+    const replicasOf = ({ topic, partition }: TopicPartition): readonly number[] =>
+      world.image?.topics.named(topic)?.partitions[partition]?.replicas ?? [];
+    // Only a replicated log is replaced.
+    const replicated = world.partitions().filter((one) => replicasOf(one).length > 1);
+    const target = rng.pick(replicated.length > 0 && rng.chance(0.8) ? replicated : world.allPartitions());
+    const { topic, partition } = target;
+    const holders = brokers.filter(({ id }) => replicasOf(target).includes(id));
     const [broker, other] = this.#some(holders, 2);
     if (broker === undefined) return;
     const name = `/${topic}-${partition}.`;
-    leaveFree(world, broker, rng.pick([0.1, 0.105, 0.25]));
+    leaveFree(world, broker, rng.pick([0.1, 0.1, 0.105, 0.25]));
     broker.losePower(false);
     corrupt(world, broker, name, true);
     if (other !== undefined && rng.chance(0.5)) corrupt(world, other, name);
+    // The broker then learns its leader from the controllers, but cannot compare its log with the leader's.
+    else if (other !== undefined && rng.chance(0.25)) new Outages(world).separate([broker], holders, 5000);
   }
 
   #takeAway(broker: RoleNode, ms: number): void {
