@@ -10,7 +10,6 @@
  * Invariants:
  *   CK1  every reading checks for a jump first, and a clock that has jumped counts as suspect until it is compared
  *   CK2  a clock that has jumped confirms and outvotes no clock, and does not count towards its own majority
- *   CK3  an outvoted clock keeps its vote while the awaited readings could still end the majority against it
  * Protocol: docs/protocols/destruction.md
  */
 import type { Logger } from './logger.js';
@@ -38,9 +37,7 @@ export interface ClusterClockOptions {
 type State =
   | { readonly kind: 'unverified' }
   | { readonly kind: 'trusted'; readonly hadMajority: boolean }
-  /** `majorityOrigin` is the origin of the clocks that outvote this one, if they do. */
-  | { readonly kind: 'suspect'; readonly sinceMs: number; readonly majorityOrigin: number | undefined }
-  | { readonly kind: 'unconfirmed'; readonly sinceMs: number };
+  | { readonly kind: 'suspect' | 'unconfirmed'; readonly sinceMs: number };
 
 /** How long an operator has to correct a clock that no other machine can confirm. */
 const UNCONFIRMED_MS = 3_600_000;
@@ -63,9 +60,8 @@ export class ClusterClock implements Clock {
   }
 
   now(): number {
-    const [own, state] = [this.options.clock.now(), this.#state];
-    if (state.kind === 'suspect' && state.majorityOrigin !== undefined) return this.#reference(state.majorityOrigin);
-    return this.#hasJumped(own) && state.kind !== 'unconfirmed' ? this.#reference() : own;
+    const own = this.options.clock.now();
+    return this.#hasJumped(own) && this.#state.kind !== 'unconfirmed' ? this.#reference() : own;
   }
 
   /** The uncorrected time, which other nodes compare with theirs. */
@@ -99,10 +95,8 @@ export class ClusterClock implements Clock {
     if (othersLead + 1 < 0) {
       const times = voters.map(({ timeMs }) => timeMs).sort((a, b) => a - b);
       const median = times[Math.floor(times.length / 2)] ?? own;
-      const majorityOrigin = median - this.monotonic();
-      // With a new origin, this clock counts as jumped (CK3).
-      if (othersLead + 1 + awaited < 0) this.#origin = majorityOrigin;
-      this.#suspect(own - median, majorityOrigin);
+      this.#origin = median - this.monotonic();
+      this.#suspect(own - median);
     } else if (awaited > 0 && lead <= awaited) {
       // The missing readings could still change the outcome.
     } else if (voters.length === 0 && differing.length === 0) {
@@ -140,8 +134,8 @@ export class ClusterClock implements Clock {
     else if (this.monotonic() - state.sinceMs >= UNCONFIRMED_MS) this.#trust(own, false);
   }
 
-  #reference(origin = this.#origin): number {
-    return Math.floor(origin + this.monotonic());
+  #reference(): number {
+    return Math.floor(this.#origin + this.monotonic());
   }
 
   #hasJumped(own: number): boolean {
@@ -151,8 +145,8 @@ export class ClusterClock implements Clock {
     return true;
   }
 
-  #suspect(aheadMs: number, majorityOrigin?: number): void {
-    this.#state = { kind: 'suspect', sinceMs: this.monotonic(), majorityOrigin };
+  #suspect(aheadMs: number): void {
+    this.#state = { kind: 'suspect', sinceMs: this.monotonic() };
     this.#warn("System clock differs from the cluster's; suspending time-based deletion", aheadMs);
   }
 

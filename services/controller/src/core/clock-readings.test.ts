@@ -69,28 +69,26 @@ describe.each([MONTH_MS, -MONTH_MS])('a clock that is %d ms ahead', (errorMs) =>
     expect(timestampErrors()).toEqual([0, 0, 0]);
   });
 
-  test.each([false, true])('on a broker and the controller leaves two others their votes (fenced: %s)', (isFenced) => {
+  test('on a broker and the controller outvotes two brokers in turn, but only until it is corrected', () => {
     const { ahead, brokers, heartbeats, expiryErrors } = cluster([1, 2, 3], 9, { 2: errorMs, 9: errorMs });
-    for (const broker of brokers) broker.fenced = isFenced;
+    for (const broker of brokers) broker.fenced = true;
     heartbeats([2, 1]);
-    expect(expiryErrors()[0]).toBe('off');
     heartbeats();
-    expect(expiryErrors().filter((error) => error !== 'off' && error > 0)).toEqual([]);
+    expect([expiryErrors()[0], expiryErrors()[2]]).toEqual(['off', 'off']);
     [ahead[2], ahead[9]] = [0, 0];
+    heartbeats();
     heartbeats();
     expect(expiryErrors()).toEqual([0, 0, 0]);
   });
 
-  test('is outvoted while a broker is absent, and loses its vote once that broker is no longer awaited', () => {
-    const { time, brokers, heartbeats, expiryErrors, timestampErrors } = cluster([1, 2, 3], 9, { 1: errorMs });
-    for (const broker of brokers) broker.fenced = broker.id === 3;
-    heartbeats([2, 1]);
-    expect([expiryErrors()[0], timestampErrors()[0]]).toEqual(['off', 0]);
-    expect(brokers[0]?.clock.reading().hasJumped).toBe(false);
-    time.advance(HOUR_MS);
-    heartbeats([2, 1]);
-    expect([expiryErrors()[0], timestampErrors()[0]]).toEqual(['off', 0]);
-    expect(brokers[0]?.clock.reading().hasJumped).toBe(true);
+  test.each(['', 'one host name'])('does not confirm the clocks that outvoted it and then jump to it (%j)', (name) => {
+    const { ahead, heartbeats, expiryErrors } = cluster([1, 2, 3], 9, { 1: errorMs }, () => name || undefined);
+    heartbeats([2, 3]);
+    heartbeats();
+    [ahead[2], ahead[3], ahead[9]] = [errorMs, errorMs, errorMs];
+    heartbeats();
+    heartbeats();
+    expect(expiryErrors().filter((error) => error !== 'off' && error > 0)).toEqual([]);
   });
 
   test.each([[[1]], [[1, 2]]])('on the controller only causes a warning on brokers %j', (ids) => {

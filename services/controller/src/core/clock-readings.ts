@@ -8,6 +8,7 @@
  *   CKR2  a clock that may be the asking broker's own never helps it to outvote an earlier or an unknown clock
  *   CKR3  in a large cluster, a broker gets only a sample of the clocks that agree with the median. The sample outvotes
  *         all other clocks and all awaited ones together, as the whole would
+ *   CKR4  an outvoted clock regains its vote only if all clocks agree, and most of the registered ones have not moved
  */
 import { MAX_CLOCK_SKEW_MS, machineOf } from '@barnabas/common';
 import type { BrokerPlace } from '@barnabas/common';
@@ -15,7 +16,7 @@ import type { internal } from '@barnabas/protocol';
 
 /** A fenced broker's reading counts for this long. */
 const READING_LIFETIME_MS = 30_000;
-/** After a restart of the whole cluster, the machines that have not started yet are awaited for this long. */
+/** After a restart of the whole cluster, the first machine waits this long for a second one. */
 const STARTUP_WAIT_MS = 300_000;
 /** Nodes with the same id or machine name share a clock if their readings are this close. */
 const SAME_CLOCK_MS = 10_000;
@@ -51,7 +52,8 @@ interface Sample {
 }
 
 export class ClockReadings {
-  readonly #reports = new Map<number, Report & { readonly atMs: number }>();
+  /** `originMs` is the time minus the monotonic time, in the broker's last report with a vote. */
+  readonly #reports = new Map<number, Report & { readonly atMs: number; readonly originMs: number }>();
   readonly #machine: string | undefined;
   /** Machine names whose nodes have had different clocks, and so may stand for several machines. */
   readonly #ambiguousNames = new Set<string>();
@@ -75,7 +77,8 @@ export class ClockReadings {
 
   recordHeartbeat(brokerId: number, { timeMs, hasClockJumped }: Report, monotonicMs: number): void {
     this.#firstAtMs ??= monotonicMs;
-    this.#reports.set(brokerId, { timeMs, hasClockJumped, atMs: monotonicMs });
+    const originMs = hasClockJumped === true ? this.#reports.get(brokerId)?.originMs : (timeMs ?? NaN) - monotonicMs;
+    this.#reports.set(brokerId, { timeMs, hasClockJumped, atMs: monotonicMs, originMs: originMs ?? NaN });
     const sample = this.#sample;
     if (sample?.omittedIds.has(brokerId) === true && !isOrdinary(timeMs, hasClockJumped, sample.originMs + monotonicMs))
       this.#sample = undefined;
@@ -89,16 +92,16 @@ export class ClockReadings {
     monotonicMs: number,
   ): internal.OtherClocks {
     const registered = this.#relevantTo(asker, brokers, controller, monotonicMs);
-    const all = registered.flatMap((broker) => this.#readingOf(broker, monotonicMs) ?? []);
+    const all = this.#readingsOf(registered, monotonicMs);
     const isElsewhere = (place: BrokerPlace): boolean => machineOf(place) !== machineOf(asker);
     const ownMs = all.find(({ nodeId }) => nodeId === asker.id)?.timeMs ?? controller.timeMs;
 
     const silent = registered.filter(({ id }) => !this.#reports.has(id));
     const isStartup = monotonicMs - (this.#firstAtMs ?? monotonicMs) < STARTUP_WAIT_MS;
     const isFirst = isStartup && !registered.some((broker) => isElsewhere(broker) && this.#reports.has(broker.id));
-    const yetToStart = isStartup ? silent.filter((broker) => broker.fenced && isElsewhere(broker)).length : 0;
+    const yetToStart = isFirst ? silent.filter((broker) => broker.fenced && isElsewhere(broker)).length : 0;
 
-    const isContested = (isFirst && yetToStart > 0) || all.some(({ timeMs }) => timeMs < ownMs - MAX_CLOCK_SKEW_MS);
+    const isContested = yetToStart > 0 || all.some(({ timeMs }) => timeMs < ownMs - MAX_CLOCK_SKEW_MS);
     const mayCountIfShared = ({ timeMs }: internal.ClockReading): boolean => !isContested || !agree(timeMs, ownMs);
     const byMachine = new Map<string, BrokerReading[]>();
     for (const one of all) addTo(byMachine, machineOf(one.place), one);
@@ -163,6 +166,22 @@ export class ClockReadings {
     const included = new Set(brokers.map(({ id }) => id));
     const omittedIds = new Set(registered.map(({ id }) => id).filter((id) => !included.has(id)));
     return { atMs, originMs: medianMs - atMs, brokers, omitted, omittedIds };
+  }
+
+  /**
+   * Enforces CKR4. An outvoted broker reports a jump although its clock has not moved. A wrong clock that a broker
+   * shares with the controller can outvote the correct ones in turn, as they start.
+   */
+  #readingsOf(registered: readonly Broker[], monotonicMs: number): readonly BrokerReading[] {
+    const all = registered.flatMap((broker) => this.#readingOf(broker, monotonicMs) ?? []);
+    if (!all.every(({ hasJumped }) => hasJumped === true) || !isOneClock(all)) return all;
+    const isSteady = ({ nodeId, timeMs }: BrokerReading): boolean =>
+      agree(timeMs, (this.#reports.get(nodeId)?.originMs ?? NaN) + monotonicMs);
+    const steady = all.filter(isSteady).map(({ place }) => place);
+    const countMachines = (places: readonly BrokerPlace[]): number => new Set(places.map(machineOf)).size;
+    // One name may stand for several machines, so the brokers are counted too.
+    if (2 * steady.length <= registered.length || 2 * countMachines(steady) <= countMachines(registered)) return all;
+    return all.map((one) => ({ ...one, hasJumped: !isSteady(one) }));
   }
 
   #readingOf(place: Broker, monotonicMs: number): BrokerReading | undefined {
