@@ -121,33 +121,53 @@ test('the aborted transactions of a damaged segment end are found in tiered stor
   ]);
 });
 
-test.each([
-  ['the last', 'damaged'],
-  ['the last', 'missing'],
-  ['every', 'damaged'],
-])('no record is lost if %s end of the tiered segments is %s', async (which, how) => {
-  const log = await world.open(CONFIG);
-  const producer = { producerId: 77, producerEpoch: 0, baseSequence: 0, isTransactional: true };
-  const values = await fill(log, 4, 0);
-  log.appendAsFollower(batchOf(['aborted'], { ...producer, baseOffset: 4, partitionLeaderEpoch: 0 }));
-  log.appendAsFollower(markerOf({ outcome: 'abort', baseOffset: 5, partitionLeaderEpoch: 0 }));
-  values.push(...(await fill(log, 3, 1)));
-  const tieredTo = await upload(log);
-  expect([tieredTo > 5, log.tier?.localStartOffset]).toEqual([true, tieredTo]);
+/** Stops the broker, and damages or removes the segment ends at these offsets. */
+async function damageEnds(damaged: readonly number[], missing: readonly number[] = []): Promise<void> {
   await world.stop();
   const store = await world.memory.open(ORDERS_LOCATION);
   for (const { key, value } of (await store.readChunk({ chunkBytes: 1_000_000 })).entries) {
-    const { offset = 0, kind } = decodeKey(key) ?? {};
-    if (kind !== 'segmentEnd' || offset < (which === 'the last' ? tieredTo : 1)) continue;
-    const damaged = { type: 'put', key, value: Buffer.from(value).fill(7, value.length - 2) } as const;
-    await store.write([how === 'missing' ? { type: 'del', key } : damaged], { sync: true });
+    const { offset = -1, kind } = decodeKey(key) ?? {};
+    if (kind !== 'segmentEnd') continue;
+    if (missing.includes(offset)) await store.write([{ type: 'del', key }], { sync: true });
+    if (damaged.includes(offset))
+      await store.write([{ type: 'put', key, value: Buffer.from(value).fill(7, value.length - 2) }], { sync: true });
   }
   await store.close();
+}
+
+test.each([
+  { damaged: [9, 10], missing: [] },
+  { damaged: [], missing: [9, 10] },
+  { damaged: [3, 6, 9, 10], missing: [] },
+  { damaged: [9, 10], missing: [3] },
+  { damaged: [3], missing: [] },
+])('damage to the ends of tiered segments costs no record, and reveals no aborted one: %j', async (ends) => {
+  const log = await world.open(CONFIG);
+  const producer = { producerId: 77, producerEpoch: 0, baseSequence: 0, isTransactional: true };
+  log.appendAsFollower(batchOf(['aborted'], { ...producer, partitionLeaderEpoch: 0 }));
+  log.appendAsFollower(markerOf({ outcome: 'abort', baseOffset: 1, partitionLeaderEpoch: 0 }));
+  const values = [...(await fill(log, 3, 0)), ...(await fill(log, 5, 1))];
+  expect([await upload(log), log.tier?.localStartOffset]).toEqual([9, 9]);
+  await damageEnds(ends.damaged, ends.missing);
   const recovered = await acceptLoss();
-  expect((await readAll(recovered)).filter((value) => /^\d-/.test(value))).toEqual(values);
-  const request = { offset: 4, maxOffset: 5, maxBytes: 1000, minOneBatch: true };
+  expect(await readAll(recovered, 2)).toEqual(values);
+  const request = { offset: 0, maxOffset: 1, maxBytes: 1000, minOneBatch: true };
   expect(valuesOf((await recovered.read(request)).batches)).toEqual(['aborted']);
   expect(valuesOf((await recovered.read({ ...request, committedOnly: true })).batches)).toEqual([]);
+});
+
+test('a damaged segment end is not restored from objects of another history', async () => {
+  const log = await world.open(CONFIG);
+  const values = await fill(log, 10, 0);
+  const tieredTo = await upload(log);
+  const own = new Set(objects.objects.keys());
+  const other = await lost.open(CONFIG);
+  await fill(other, 10, 2);
+  await upload(other);
+  await damageEnds([tieredTo, 10]);
+  await expect(acceptLoss()).rejects.toThrow('is corrupt');
+  for (const name of [...objects.objects.keys()]) if (!own.has(name)) objects.objects.delete(name);
+  expect(await readAll(await acceptLoss())).toEqual(values);
 });
 
 test('records after a missing object are reported, and do not reappear later', async () => {

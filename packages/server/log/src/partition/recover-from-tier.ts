@@ -39,8 +39,7 @@ export async function recoverFromTier(
   const objects = listed.filter((one) => one.endOffset > logStartOffset && one.leaderEpoch <= maxLeaderEpoch);
   if (objects.length === 0) return localStartOffset;
   const local = await scanLog(isStored ? storage : undefined, options);
-  if (local.endOffset >= localStartOffset)
-    await restoreSegmentEnds(remote, objects, local, environment, options).catch(fail);
+  await restoreSegmentEnds(log, remote, objects, local, environment, options).catch(fail);
   if (objects.every(({ endOffset }) => endOffset <= local.endOffset)) return localStartOffset;
 
   logger.info('Reading tiered storage to recover a partition log', { partition, objects: objects.length });
@@ -74,31 +73,42 @@ export async function recoverFromTier(
   return endOffset;
 }
 
-/** Opening a log derives a damaged segment end from the segment's local batches, which a tiered segment no longer has. */
+/**
+ * A log opens from its last intact segment end, and needs all later batches. If some are only in tiered storage, this
+ * derives the ends of the tiered segments again. It replaces the intact ones too, because they refer to each other.
+ */
 async function restoreSegmentEnds(
+  log: TopicPartition,
   remote: RemoteSegments,
   objects: readonly RemoteSegment[],
-  { segmentEnds, damagedSegmentEnds }: LogScan,
+  { segmentEnds, damagedSegmentEnds, endOffset }: LogScan,
   environment: LogEnvironment,
   { localStartOffset, logStartOffset = 0 }: ScanOptions,
 ): Promise<void> {
-  const isTiered = (offset: number): boolean => logStartOffset < offset && offset <= localStartOffset;
-  const isLastNeeded = segmentEnds.every((offset) => offset < localStartOffset);
-  const needed = new Set([...damagedSegmentEnds, ...(isLastNeeded ? [localStartOffset] : [])].filter(isTiered));
-  const lastOffset = [...needed].at(-1);
-  if (lastOffset === undefined) return;
-  // Another replica may have uploaded the objects, with other boundaries.
-  const boundaries = [...segmentEnds.filter((offset) => isTiered(offset) && offset < lastOffset), ...needed];
-  const part = await replay(
-    remote,
-    objects,
-    environment,
-    boundaries.sort((a, b) => a - b),
+  if (localStartOffset <= logStartOffset || endOffset < localStartOffset) return;
+  if (segmentEnds.some((offset) => offset >= localStartOffset)) return;
+  const { logger, storage } = environment;
+  const partition = formatPartition(log);
+  const tiered = objects.filter(({ baseOffset }) => baseOffset < localStartOffset);
+  logger.info('Reading tiered storage to recover a partition log', { partition, objects: tiered.length });
+  const boundaries = [...segmentEnds, ...damagedSegmentEnds]
+    .filter((offset) => logStartOffset < offset && offset < localStartOffset)
+    .sort((a, b) => a - b);
+  const part = await replay(remote, tiered, environment, [...boundaries, localStartOffset]);
+  const epochs = new LeaderEpochs(part.epochs);
+  // After an unclean election, the objects may have two histories. The record of which is this log's is lost.
+  const other = tiered.find(({ endOffset: end, leaderEpoch }) =>
+    end <= localStartOffset ? epochs.epochAt(end - 1) !== leaderEpoch : epochs.latest > leaderEpoch,
   );
-  if (part.segments.at(-1)?.endOffset !== lastOffset) return;
-  for (const entries of segmentEndsOf(part))
-    await environment.storage.rewriteSegmentEnds(entries.filter(({ offset }) => needed.has(offset)));
-  await environment.storage.sync();
+  if (part.segments.at(-1)?.endOffset !== localStartOffset || other !== undefined) {
+    return logger.warn('Cannot restore damaged segment ends, because tiered objects are missing or disagree', {
+      partition,
+      first: other?.name,
+      action: 'restore the missing objects, or move those of the unwanted leader epochs away; then repeat the election',
+    });
+  }
+  for (const entries of segmentEndsOf(part)) await storage.rewriteSegmentEnds(entries);
+  await storage.sync();
 }
 
 /**
