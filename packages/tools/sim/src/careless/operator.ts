@@ -25,7 +25,7 @@ export class CarelessOperator {
     private readonly commands: Commands,
   ) {
     const { rng, bug, features } = world;
-    // Most damage is repaired in place, so it takes many crashes until a whole log is replaced.
+    // Most damage is repaired in place, so it takes many crashes before a whole log is replaced.
     const damage = Array<Action>(features.includes('smallDisks') ? 8 : 0).fill('crashOnFullDisk');
     this.#actions = bug.actions ?? [rng.pick(ACTIONS), ...damage, ...ACTIONS.filter(() => rng.chance(0.35))];
     this.#maxPauseMs = rng.pick([2000, 5000, 10_000]) / (damage.length > 0 ? 2 : 1);

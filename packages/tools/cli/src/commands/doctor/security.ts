@@ -50,7 +50,7 @@ function checkListeners({ requiresCredentials, openListeners }: v1.DescribeSecur
       severity: 'warning',
       text: `some listeners require credentials, but these accept anyone who can reach them: ${names.join(', ')}`,
       advice:
-        'require a password or a client certificate on each; --kafka-port cannot, so replace it with kafka.listener if you use it',
+        'require a password or a client certificate on each (listener.security.protocol.map); --kafka-port has no authentication, so use kafka.listener instead',
       items: names,
     },
   ];
