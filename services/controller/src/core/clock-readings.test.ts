@@ -91,6 +91,18 @@ describe.each([MONTH_MS, -MONTH_MS])('a clock that is %d ms ahead', (errorMs) =>
     expect(expiryErrors().filter((error) => error !== 'off' && error > 0)).toEqual([]);
   });
 
+  test.each([0, errorMs])('on three brokers stays outvoted after the other two have left (controller: %d)', (ms) => {
+    const wrong = { 1: errorMs, 2: errorMs, 3: errorMs };
+    const { time, ahead, brokers, heartbeats, expiryErrors } = cluster([1, 2, 3, 4, 5], 9, wrong);
+    heartbeats([4, 5]);
+    for (const id of [1, 2, 3]) heartbeats([id]);
+    for (const broker of brokers) broker.fenced = broker.id > 3;
+    time.advance(31_000);
+    ahead[9] = ms;
+    for (let round = 0; round < 3; round++) heartbeats([1, 2, 3]);
+    expect(expiryErrors().filter((error) => error !== 'off' && error > 0)).toEqual([]);
+  });
+
   test.each([[[1]], [[1, 2]]])('on the controller only causes a warning on brokers %j', (ids) => {
     const { ahead, heartbeats, expiryErrors, warnings } = cluster(ids, 9);
     heartbeats();

@@ -8,7 +8,8 @@
  *   CKR2  a clock that may be the asking broker's own never helps it to outvote an earlier or an unknown clock
  *   CKR3  in a large cluster, a broker gets only a sample of the clocks that agree with the median. The sample outvotes
  *         all other clocks and all awaited ones together, as the whole would
- *   CKR4  an outvoted clock regains its vote only if all clocks agree, and most of the registered ones have not moved
+ *   CKR4  an outvoted clock regains its vote only if the controller and all registered brokers agree, and most brokers'
+ *         clocks have not moved
  */
 import { MAX_CLOCK_SKEW_MS, machineOf } from '@barnabas/common';
 import type { BrokerPlace } from '@barnabas/common';
@@ -92,7 +93,7 @@ export class ClockReadings {
     monotonicMs: number,
   ): internal.OtherClocks {
     const registered = this.#relevantTo(asker, brokers, controller, monotonicMs);
-    const all = this.#readingsOf(registered, monotonicMs);
+    const all = this.#readingsOf(registered, controller, monotonicMs);
     const isElsewhere = (place: BrokerPlace): boolean => machineOf(place) !== machineOf(asker);
     const ownMs = all.find(({ nodeId }) => nodeId === asker.id)?.timeMs ?? controller.timeMs;
 
@@ -172,9 +173,14 @@ export class ClockReadings {
    * Enforces CKR4. An outvoted broker reports a jump although its clock has not moved. A wrong clock that a broker
    * shares with the controller can outvote the correct ones in turn, as they start.
    */
-  #readingsOf(registered: readonly Broker[], monotonicMs: number): readonly BrokerReading[] {
+  #readingsOf(
+    registered: readonly Broker[],
+    controller: internal.ClockReading,
+    monotonicMs: number,
+  ): readonly BrokerReading[] {
     const all = registered.flatMap((broker) => this.#readingOf(broker, monotonicMs) ?? []);
-    if (!all.every(({ hasJumped }) => hasJumped === true) || !isOneClock(all)) return all;
+    const hasNoVoter = all.length === registered.length && all.every(({ hasJumped }) => hasJumped === true);
+    if (!hasNoVoter || !isOneClock([...all, controller])) return all;
     const isSteady = ({ nodeId, timeMs }: BrokerReading): boolean =>
       agree(timeMs, (this.#reports.get(nodeId)?.originMs ?? NaN) + monotonicMs);
     const steady = all.filter(isSteady).map(({ place }) => place);
