@@ -141,6 +141,8 @@ test.each([
   { damaged: [3, 6, 9, 10], missing: [] },
   { damaged: [9, 10], missing: [3] },
   { damaged: [3], missing: [] },
+  { damaged: [], missing: [0, 9, 10] },
+  { damaged: [], missing: [0, 3, 6, 9, 10] },
 ])('damage to the ends of tiered segments costs no record, and reveals no aborted one: %j', async (ends) => {
   const log = await world.open(CONFIG);
   const producer = { producerId: 77, producerEpoch: 0, baseSequence: 0, isTransactional: true };
@@ -156,17 +158,22 @@ test.each([
   expect(valuesOf((await recovered.read({ ...request, committedOnly: true })).batches)).toEqual([]);
 });
 
-test('a damaged segment end is not restored from objects of another history', async () => {
+test('a damaged segment end is restored only from a complete set of the log’s own objects', async () => {
   const log = await world.open(CONFIG);
   const values = await fill(log, 10, 0);
   const tieredTo = await upload(log);
-  const own = new Set(objects.objects.keys());
+  const own = new Map(objects.objects);
   const other = await lost.open(CONFIG);
   await fill(other, 10, 2);
   await upload(other);
   await damageEnds([tieredTo, 10]);
   await expect(acceptLoss()).rejects.toThrow('is corrupt');
-  for (const name of [...objects.objects.keys()]) if (!own.has(name)) objects.objects.delete(name);
+  for (const name of own.keys()) objects.objects.delete(name);
+  await expect(acceptLoss()).rejects.toThrow('is corrupt');
+  objects.objects.clear();
+  for (const [name, body] of [...own].slice(1)) objects.objects.set(name, body);
+  await expect(acceptLoss()).rejects.toThrow('is corrupt');
+  for (const [name, body] of own) objects.objects.set(name, body);
   expect(await readAll(await acceptLoss())).toEqual(values);
 });
 

@@ -11,6 +11,7 @@ import { outcomeOf } from '../state/log-transactions.js';
 import type { AbortedTransaction } from '../state/log-transactions.js';
 import { LogDestruction } from '../storage/log-destruction.js';
 import { LeaderEpochs, LogState } from '../state/log-state.js';
+import { segmentEndEntry } from '../state/segment-end.js';
 import { scanLog } from '../recovery/scan-log.js';
 import type { LogScan, ScanOptions } from '../recovery/scan-log.js';
 import { fitCopy } from '../repair/fit-copy.js';
@@ -81,10 +82,11 @@ async function restoreSegmentEnds(
   log: TopicPartition,
   remote: RemoteSegments,
   objects: readonly RemoteSegment[],
-  { segmentEnds, damagedSegmentEnds, endOffset }: LogScan,
+  local: LogScan,
   environment: LogEnvironment,
   { localStartOffset, logStartOffset = 0 }: ScanOptions,
 ): Promise<void> {
+  const { segmentEnds, damagedSegmentEnds, endOffset } = local;
   if (localStartOffset <= logStartOffset || endOffset < localStartOffset) return;
   if (segmentEnds.some((offset) => offset >= localStartOffset)) return;
   const { logger, storage } = environment;
@@ -95,20 +97,35 @@ async function restoreSegmentEnds(
     .filter((offset) => logStartOffset < offset && offset < localStartOffset)
     .sort((a, b) => a - b);
   const part = await replay(remote, tiered, environment, [...boundaries, localStartOffset]);
-  const epochs = new LeaderEpochs(part.epochs);
-  // After an unclean election, the objects may have two histories. The record of which is this log's is lost.
-  const other = tiered.find(({ endOffset: end, leaderEpoch }) =>
-    end <= localStartOffset ? epochs.epochAt(end - 1) !== leaderEpoch : epochs.latest > leaderEpoch,
-  );
-  if (part.segments.at(-1)?.endOffset !== localStartOffset || other !== undefined) {
+  const isWhole = part.logStartOffset <= logStartOffset && part.segments.at(-1)?.endOffset === localStartOffset;
+  if (!isWhole || !hasOneHistory(part, tiered, local, localStartOffset)) {
     return logger.warn('Cannot restore damaged segment ends, because tiered objects are missing or disagree', {
       partition,
-      first: other?.name,
-      action: 'restore the missing objects, or move those of the unwanted leader epochs away; then repeat the election',
+      action: "restore missing objects, and move away those of a replaced leader's epoch; then repeat the election",
     });
   }
+  // The lowest key defines the log start.
+  if (!segmentEnds.includes(part.logStartOffset))
+    await storage.rewriteSegmentEnds([segmentEndEntry(part.logStartOffset)]);
   for (const entries of segmentEndsOf(part)) await storage.rewriteSegmentEnds(entries);
   await storage.sync();
+}
+
+/** Whether all objects and the local entries have the part's epochs. An unclean election can leave two histories. */
+function hasOneHistory(
+  part: RemotePart,
+  objects: readonly RemoteSegment[],
+  local: LogScan,
+  endOffset: number,
+): boolean {
+  const [epochs, own] = [new LeaderEpochs(part.epochs), new LeaderEpochs(local.epochs)];
+  const fits = (offset: number, epoch: number | undefined): boolean =>
+    epoch === undefined || (offset < endOffset ? epochs.epochAt(offset) === epoch : epochs.latest <= epoch);
+  return (
+    objects.every((object) => fits(object.endOffset - 1, object.leaderEpoch)) &&
+    local.storedEpochs.every((run) => fits(run.toOffset - 1, run.leaderEpoch)) &&
+    local.segmentEnds.every((offset) => offset <= part.logStartOffset || fits(offset - 1, own.epochAt(offset - 1)))
+  );
 }
 
 /**
