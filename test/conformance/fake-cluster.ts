@@ -17,7 +17,7 @@ import { driverOf } from './toolchains.js';
 type Name = keyof typeof SCENARIOS;
 
 /** These must fail with the error for an unsupported feature. */
-const NEED_QUEUES: readonly Name[] = ['slow-handler', 'oversized-record'];
+const NEED_QUEUES: readonly Name[] = ['slow-handler', 'oversized-record', 'request-failures'];
 const NOT_APPLICABLE: Partial<Record<Name, string>> = {
   idle: 'tests nginx',
   'request-reply': 'its queue worker is rejected, so its requests would only time out',
