@@ -26,6 +26,8 @@ const partitionsOf = (image: MetadataImage | undefined): readonly PartitionImage
   image?.topics.named(TOPIC)?.partitions ?? [];
 const targetOf = ({ replicas, removingReplicas }: PartitionImage) =>
   replicas.filter((id) => !removingReplicas.includes(id));
+const pinnedOf = (image: MetadataImage, topicId: string): ReadonlySet<number> =>
+  new Set(image.controllerState.get(`manual/${topicId}`)?.split(',').map(Number));
 
 export class HealingChecks {
   /** Partitions whose replicas were seen to change without a move of self-healing. */
@@ -54,7 +56,10 @@ export class HealingChecks {
     for (const [number, partition] of partitionsOf(image).entries()) {
       const old = partitionsOf(before)[number];
       if (old === undefined || old === partition) continue;
-      const isHealing = [...existing, ...moves].some((move) => move.partition === number);
+      // The administrator may cancel or redirect a move. That pins the partition, and drops the new replica at once.
+      const isHealing =
+        moves.some((move) => move.partition === number) ||
+        existing.some((move) => move.partition === number && !pinnedOf(image, move.topicId).has(number));
       if (isHealing) checkIsr(old, partition);
       else if (targetOf(old).join() !== targetOf(partition).join()) this.manual.add(number);
     }
@@ -83,7 +88,7 @@ export class HealingChecks {
     require('restart', brokers.every(
       (broker) => ageOf(broker) >= (SLACK * DELAY_MS) / 3,
     ), 'brokers are being restarted');
-    const pinned = new Set(before.controllerState.get(`manual/${move.topicId}`)?.split(',').map(Number));
+    const pinned = pinnedOf(before, move.topicId);
     const goneCount = holders(partitionsOf(before).filter((_, number) => !pinned.has(number))).length;
     require('mass', goneCount <= 1 ||
       3 * goneCount <= goneCount + brokers.filter(isServing).length, 'many brokers are gone');
