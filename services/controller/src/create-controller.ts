@@ -67,6 +67,8 @@ export interface ControllerOptions {
   readonly watchesRecoveries?: boolean;
   /** Transfer the quorum leadership before a graceful shutdown. */
   readonly handsOverOnStop?: boolean;
+  /** barnabas.dns.cache.ms. */
+  readonly dnsCacheMs?: number;
   /** A read-only hook that lets the simulator inspect the running role. */
   readonly observer?: (runtime: ControllerRuntime) => void;
 }
@@ -112,6 +114,7 @@ class ControllerRole implements Role {
     this.#stopped.promise.catch(() => {});
     const { config, environment } = options;
     this.#runtime = new ControllerRuntime({
+      dnsCacheMs: options.dnsCacheMs,
       settings: { ...settingsOf(config), policies: options.policies ?? this.#policies },
       firstUsers: options.firstUsers,
       brokers: options.brokers ?? { connector: options.connector },

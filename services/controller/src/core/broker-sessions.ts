@@ -6,6 +6,7 @@
  *   BS1  an unfenced broker is not due for fencing until this controller has listened for a full session timeout since
  *        the broker's last heartbeat, or since becoming active, unless the broker's process is known to be gone
  *   BS2  `isAlive` is true only for a registration that has contacted this active controller
+ *   BS3  until a broker's first heartbeat, its session timeout does not start while DNS caches may hide this controller
  */
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 import { RollbackReports } from './rollback-reports.js';
@@ -33,12 +34,16 @@ export class BrokerSessions {
     return this.#rollback;
   }
 
-  /** Called when this controller becomes active. Discards all sessions and starts one for each unfenced broker. */
-  activate(image: MetadataImage, nowMs: number): void {
+  /**
+   * Called when this controller becomes active. Discards all sessions and starts one for each unfenced broker.
+   * `reachableAtMs` is when every broker can resolve this controller's address.
+   */
+  activate(image: MetadataImage, nowMs: number, reachableAtMs = nowMs): void {
+    const startMs = Math.max(nowMs, reachableAtMs);
     this.#sessions.clear();
     this.#rollback = new RollbackReports(this.timeoutMs);
     for (const broker of image.brokers.values()) {
-      if (!broker.fenced) this.#sessions.set(broker.id, this.#newSession(broker.epoch, nowMs));
+      if (!broker.fenced) this.#sessions.set(broker.id, this.#newSession(broker.epoch, startMs));
     }
   }
 
@@ -72,13 +77,14 @@ export class BrokerSessions {
     );
   }
 
-  /** Returns the earliest session deadline of any unfenced broker, or undefined if there is no such broker. */
+  /** Returns the earliest time at which an unfenced broker's session can expire, or undefined if there is no such broker. */
   nextDeadline(image: MetadataImage, nowMs: number): number | undefined {
     let next: number | undefined;
     for (const broker of image.brokers.values()) {
       if (broker.fenced) continue;
       const { deadlineMs } = this.#sessionOf(broker, nowMs);
-      next = next === undefined ? deadlineMs : Math.min(next, deadlineMs);
+      // A first heartbeat can bring a deadline forward (BS3).
+      next = Math.min(next ?? nowMs + this.timeoutMs, deadlineMs);
     }
     return next;
   }

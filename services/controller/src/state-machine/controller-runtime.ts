@@ -58,6 +58,8 @@ export interface ControllerRuntimeOptions {
   readonly environment: Environment;
   /** Connects to brokers, whose logs an unclean election compares. */
   readonly brokers?: BrokerRoute;
+  /** barnabas.dns.cache.ms. */
+  readonly dnsCacheMs?: number | undefined;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -90,6 +92,8 @@ export class ControllerRuntime implements StateMachine {
   readonly #commits: CommitMetrics;
   readonly #logger: Logger;
   readonly #active = deferred<void>();
+  /** Until then, brokers may still resolve this controller's name to its previous address, or to none. */
+  readonly #reachableAtMs: number;
   #raft: RaftNode | undefined;
   /** The id to give a new cluster. */
   #clusterId = '';
@@ -102,6 +106,7 @@ export class ControllerRuntime implements StateMachine {
     this.#logger = environment.logger;
     const originMs = environment.clock.now() - environment.clock.monotonic();
     this.clocks = new ClockReadings({ machine: settings.machine, originMs });
+    this.#reachableAtMs = environment.clock.monotonic() + (options.dnsCacheMs ?? 0);
     this.sessions = new BrokerSessions(settings.sessionTimeoutMs);
     this.cluster = new ClusterControl(settings, this.sessions, this.full, SLICE_PARTITIONS);
     this.topics = new TopicControl(settings, environment.random, this.full.failed);
@@ -352,7 +357,7 @@ export class ControllerRuntime implements StateMachine {
 
   #activate(term: number): void {
     this.#queue.activate(term);
-    this.sessions.activate(this.timeline.committed, this.now());
+    this.sessions.activate(this.timeline.committed, this.now(), this.#reachableAtMs);
     this.#minProducerId = firstProducerIdOfActivation(this.timeline.committed, this.random);
     this.tenants.forget();
     this.clocks.forget();

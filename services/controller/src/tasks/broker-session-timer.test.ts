@@ -76,3 +76,29 @@ test('after a broker session check runs on time, the next controller stall exten
   fixture.time.advance(SESSION_TIMEOUT_MS / 2);
   expect(fixture.expiredAt).toEqual([6.5 * SESSION_TIMEOUT_MS]);
 });
+
+describe('a controller that becomes active while DNS caches may hide it', () => {
+  const REACHABLE_AT_MS = 4 * SESSION_TIMEOUT_MS;
+  const activate = () => {
+    const fixture = new WatchFixture();
+    fixture.watch.stop();
+    fixture.core.sessions.activate(fixture.core.image, 0, REACHABLE_AT_MS);
+    fixture.watch.arm();
+    return fixture;
+  };
+
+  test('gives a silent broker a full session timeout after the caches have expired', () => {
+    const fixture = activate();
+    fixture.time.advance(10 * SESSION_TIMEOUT_MS);
+    expect(fixture.expiredAt).toEqual([REACHABLE_AT_MS + SESSION_TIMEOUT_MS]);
+  });
+
+  test('applies the usual session timeout to a broker that has reached it', () => {
+    const fixture = activate();
+    fixture.time.advance(SESSION_TIMEOUT_MS / 2);
+    fixture.core.now = fixture.time.monotonic();
+    fixture.core.heartbeat(1);
+    fixture.time.advance(10 * SESSION_TIMEOUT_MS);
+    expect(fixture.expiredAt).toEqual([1.5 * SESSION_TIMEOUT_MS]);
+  });
+});

@@ -119,6 +119,7 @@ function controllerSetup(parts: NodeParts): RoleSetup {
         firstUsers: readFirstUsers(parts.dataDir),
         watchesRecoveries: true,
         handsOverOnStop: true,
+        dnsCacheMs: config.node['barnabas.dns.cache.ms'],
       }),
     aliases: self.map(formatAddress),
   };
