@@ -25,17 +25,27 @@ export function parsePartitionKey(key: PartitionKey): TopicPartitionId {
 /** Partitions, each with the member epoch at which it was assigned to its owner. */
 export type OwnedPartitions = ReadonlyMap<PartitionKey, number>;
 
+/** Caches the conversions, because a record is built from keys, and then applied first in a plan and then in a replay. */
+const setsOf = new WeakMap<readonly internal.GroupTopicPartitions[], ReadonlySet<PartitionKey>>();
+const ownedOf = new WeakMap<readonly internal.GroupTopicPartitions[], OwnedPartitions>();
+
 export function toTopicPartitions(keys: Iterable<PartitionKey>): internal.GroupTopicPartitions[] {
-  return groupByTopic(keys, () => undefined);
+  const sorted = new Set<PartitionKey>();
+  const topics = groupByTopic(keys, (key) => void sorted.add(key));
+  setsOf.set(topics, sorted);
+  return topics;
 }
 
 export function toOwnedTopicPartitions(owned: OwnedPartitions): internal.GroupTopicPartitions[] {
-  return groupByTopic(owned.keys(), (key) => owned.get(key));
+  const sorted = new Map<PartitionKey, number>();
+  const topics = groupByTopic(owned.keys(), (key, { assignmentEpochs }) => {
+    const epoch = owned.get(key) ?? 0;
+    assignmentEpochs.push(epoch);
+    sorted.set(key, epoch);
+  });
+  ownedOf.set(topics, sorted);
+  return topics;
 }
-
-/** Caches the conversions, because the same record object is used first for planning and then for replay. */
-const setsOf = new WeakMap<readonly internal.GroupTopicPartitions[], ReadonlySet<PartitionKey>>();
-const ownedOf = new WeakMap<readonly internal.GroupTopicPartitions[], OwnedPartitions>();
 
 export function fromTopicPartitions(topics: readonly internal.GroupTopicPartitions[]): ReadonlySet<PartitionKey> {
   const existing = setsOf.get(topics);
@@ -62,10 +72,10 @@ export function fromOwnedTopicPartitions(topics: readonly internal.GroupTopicPar
   return owned;
 }
 
-/** Sorted by topic id, then by partition. */
+/** Sorted by topic id, then by partition. Each key is visited in that order. */
 function groupByTopic(
   keys: Iterable<PartitionKey>,
-  epochOf: (key: PartitionKey) => number | undefined,
+  visit: (key: PartitionKey, topic: internal.GroupTopicPartitions) => void,
 ): internal.GroupTopicPartitions[] {
   const sorted = Array.from(keys, (key) => ({ key, id: parsePartitionKey(key) })).sort(({ id: one }, { id: other }) => {
     if (one.topicId !== other.topicId) return one.topicId < other.topicId ? -1 : 1;
@@ -77,8 +87,7 @@ function groupByTopic(
     if (topic?.topicId !== id.topicId)
       topics.push((topic = { topicId: id.topicId, partitions: [], assignmentEpochs: [] }));
     topic.partitions.push(id.partition);
-    const epoch = epochOf(key);
-    if (epoch !== undefined) topic.assignmentEpochs.push(epoch);
+    visit(key, topic);
   }
   return topics;
 }

@@ -107,8 +107,15 @@ function resolveTopics(resolved: ResolvedPattern, { topics: { idsByName } }: Met
   resolved.idsByName = idsByName;
 }
 
-/** Equal for equal subscriptions. Cached, because every change of membership needs it for every member. */
-const subscriptionIds = new WeakMap<Subscription, string>();
+/** Cached, because every assignment needs it for every member. The list outlives changes to the member's assignment. */
+const listIds = new WeakMap<Subscription['topicNames'], string>();
+
+/** Equal for equal subscriptions. */
+function idOf({ topicNames, topicPattern }: Subscription): string {
+  let id = listIds.get(topicNames);
+  if (id === undefined) listIds.set(topicNames, (id = JSON.stringify(topicNames)));
+  return id + topicPattern;
+}
 
 export function resolveSubscriptions(
   group: GroupImage,
@@ -118,11 +125,10 @@ export function resolveSubscriptions(
   const sets = new Map<string, ReadonlySet<string>>();
   const topicIdsOf = (member: Subscription): ReadonlySet<string> => {
     // Members usually have identical subscriptions, so they share one set.
-    let id = subscriptionIds.get(member);
-    if (id === undefined) subscriptionIds.set(member, (id = JSON.stringify([member.topicNames, member.topicPattern])));
-    const existing = sets.get(id) ?? topicIds(member, image, patterns);
-    sets.set(id, existing);
-    return existing;
+    const id = idOf(member);
+    let shared = sets.get(id);
+    if (shared === undefined) sets.set(id, (shared = topicIds(member, image, patterns)));
+    return shared;
   };
   const topics = new Map<string, TopicView>();
   for (const subscribed of new Set(sortedMembers(group).map(topicIdsOf))) {

@@ -66,7 +66,10 @@ export class Share {
     return piles.sort((one, other) => Number(one.isKept) - Number(other.isKept)).map(({ kind }) => kind.pool);
   }
 
+  /** Returns the previous target itself if it is unchanged, as it is for most members of a large group. */
   partitions(): ReadonlySet<PartitionKey> {
+    const { target } = this.member;
+    if (this.load === target.size && this.piles.every(({ isKept }) => isKept)) return target;
     const partitions = new Set<PartitionKey>();
     for (const { keys } of this.piles) for (const key of keys) partitions.add(key);
     return partitions;

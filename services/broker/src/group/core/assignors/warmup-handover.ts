@@ -11,6 +11,7 @@
 import { fromTopicPartitions, parsePartitionKey } from '../../../coordinator/core/partition-key.js';
 import type { PartitionKey } from '../../../coordinator/core/partition-key.js';
 import type { AssignorInput, TargetAssignment } from './assignor.js';
+import { sortedMembers } from '../state/group-image.js';
 import type { GroupImage } from '../state/group-image.js';
 
 /** The partitions that the member which triggered the new target is ready to take over. */
@@ -26,7 +27,7 @@ export function deferUnreadyMoves(
   assignment: TargetAssignment,
   ready: Ready | undefined,
 ): TargetAssignment {
-  const waiting = input.members.filter(({ id }) => group.members.get(id)?.takesWhenReady === true);
+  const waiting = sortedMembers(group).filter(({ takesWhenReady }) => takesWhenReady);
   if (waiting.length === 0) return assignment;
   const holderOf = holders(group, input);
   const changed = new Map([...assignment].map(([id, keys]) => [id, new Set(keys)]));

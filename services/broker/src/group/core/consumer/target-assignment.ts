@@ -82,7 +82,8 @@ export function refreshTarget(
   checkAssignment(input, assignment);
   for (const { id, target } of input.members) {
     const next = assignment.get(id) ?? new Set();
-    if (!group.targets.has(id) || !sameSet(target, next)) plan.add(targetMemberRecord(groupId, id, next));
+    if (!sameSet(target, next) || (next.size === 0 && !group.targets.has(id)))
+      plan.add(targetMemberRecord(groupId, id, next));
   }
   plan.add(targetRecord(groupId, group.epoch));
   const partitions = [...input.topics.values()].reduce((sum, topic) => sum + topic.partitions, 0);
@@ -134,5 +135,5 @@ export function isAffectedByTopics(group: GroupImage, { image, patterns }: Assig
 }
 
 function sameSet(one: ReadonlySet<string>, other: ReadonlySet<string>): boolean {
-  return one.size === other.size && [...one].every((key) => other.has(key));
+  return one === other || (one.size === other.size && [...one].every((key) => other.has(key)));
 }

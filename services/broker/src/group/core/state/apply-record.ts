@@ -21,6 +21,11 @@ import type { GroupRecord } from './record.js';
 import { applyStreamsRecord } from './apply-streams-record.js';
 
 type RecordOfType<T extends GroupRecord['type']> = Extract<GroupRecord, { type: T }>;
+type Owners = GroupImage['owners'];
+
+/** By record value. A replay reuses the plan's result if the member has many partitions. */
+const plannedOwners = new WeakMap<object, { readonly from: Owners; readonly to: Owners }>();
+const MANY_PARTITIONS = 100;
 
 export function applyRecord(group: GroupImage, record: GroupRecord): GroupImage {
   switch (record.type) {
@@ -111,13 +116,22 @@ function applyCurrentAssignment(group: GroupImage, { key, value }: RecordOfType<
     pendingRevocation: fromOwnedTopicPartitions(value.pendingRevocation),
     assignmentVersion: value.assignmentVersion,
   };
-  let owners = before === undefined ? group.owners : withoutOwner(group.owners, before, member);
-  for (const owned of ownedBy(member)) for (const partition of owned.keys()) owners = owners.set(partition, member.id);
+  const planned = plannedOwners.get(value);
+  const owners = planned?.from === group.owners ? planned.to : withOwner(group.owners, before, member);
+  if (planned !== undefined) plannedOwners.delete(value);
+  else if (Math.max(countOwned(member), countOwned(before)) >= MANY_PARTITIONS)
+    plannedOwners.set(value, { from: group.owners, to: owners });
   return { ...group, members: group.members.set(member.id, member), owners };
 }
 
+function withOwner(owners: Owners, before: MemberImage | undefined, after: MemberImage): Owners {
+  let changed = before === undefined ? owners : withoutOwner(owners, before, after);
+  for (const owned of ownedBy(after)) for (const partition of owned.keys()) changed = changed.set(partition, after.id);
+  return changed;
+}
+
 /** Frees the member's partitions, except those that it still owns `after` a change. */
-function withoutOwner(owners: GroupImage['owners'], member: MemberImage, after?: MemberImage): GroupImage['owners'] {
+function withoutOwner(owners: Owners, member: MemberImage, after?: MemberImage): Owners {
   let remaining = owners;
   for (const owned of ownedBy(member)) {
     for (const partition of owned.keys()) {
@@ -126,6 +140,10 @@ function withoutOwner(owners: GroupImage['owners'], member: MemberImage, after?:
     }
   }
   return remaining;
+}
+
+function countOwned(member: MemberImage | undefined): number {
+  return member === undefined ? 0 : member.assigned.size + member.pendingRevocation.size;
 }
 
 function ownedBy(member: MemberImage): readonly OwnedPartitions[] {
