@@ -107,6 +107,22 @@ test('fences a broker whose session expires, and its new incarnation leads again
   expect(follower.image.topics.named('clicks')?.partitions[1]).toMatchObject({ leader: 3, isr: [3], leaderEpoch: 2 });
 });
 
+test('a restarted controller does not fence a silent broker while DNS caches may hide it', async () => {
+  const options = { store: new MemoryStoreFactory(), config: { 'broker.session.timeout.ms': 20 } };
+  controller = await startController(options);
+  await join(3);
+  await controller.stop();
+
+  const clock = new VirtualTime();
+  controller = await startController({ ...options, clock, dnsCacheMs: 100 });
+  const follower = await startFollower();
+  await join(4);
+  clock.advance(21);
+  // One check fences every broker that is due, so broker 3 would be fenced no later than broker 4.
+  expect(await follower.waitFor((image) => image.brokers.get(4)?.fenced === true, 5000)).toBe(true);
+  expect(follower.image.brokers.get(3)?.fenced).toBe(false);
+});
+
 test('each of several concurrent requests sees the state that the previous one left', async () => {
   controller = await startController();
   await join(3);

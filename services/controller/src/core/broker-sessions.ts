@@ -41,7 +41,7 @@ export class BrokerSessions {
   activate(image: MetadataImage, nowMs: number, reachableAtMs = nowMs): void {
     const startMs = Math.max(nowMs, reachableAtMs);
     this.#sessions.clear();
-    this.#rollback = new RollbackReports(this.timeoutMs);
+    this.#rollback = new RollbackReports(this.timeoutMs, reachableAtMs);
     for (const broker of image.brokers.values()) {
       if (!broker.fenced) this.#sessions.set(broker.id, this.#newSession(broker.epoch, startMs));
     }

@@ -166,3 +166,19 @@ test('an eligible leader replica waits for the other brokers, even if it restart
   expect(core.partition('strict', 0)).toMatchObject({ leader: 1, eligibleLeaderReplicas: [2] });
   expect(core.broker(2).fenced).toBe(true);
 });
+
+test('after a rollback, a broker waits for the others while DNS caches may hide the controller from them', () => {
+  core.join(2);
+  core.createTopic('pair', { replicationFactor: 2, configs: { 'min.insync.replicas': '2' } });
+  const reachableAtMs = core.now + 10 * SESSION_TIMEOUT_MS;
+  core.sessions.activate(core.image, core.now, reachableAtMs);
+  core.heartbeat(2, { diskGeneration: 1, metadataOffset: core.image.offset + 5 });
+  core.now += 2 * SESSION_TIMEOUT_MS;
+  core.join(2);
+  core.now = reachableAtMs + 3 * SESSION_TIMEOUT_MS - 1;
+  core.heartbeat(2);
+  expect(core.broker(2).fenced).toBe(true);
+  core.now += 1;
+  core.heartbeat(2);
+  expect(core.broker(2).fenced).toBe(false);
+});

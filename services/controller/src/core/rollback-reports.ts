@@ -38,7 +38,11 @@ export class RollbackReports {
   #isRolledBack = false;
   #deadlineMs: number | undefined;
 
-  constructor(private readonly sessionTimeoutMs: number) {}
+  /** `reachableAtMs` is when every broker can resolve this controller's address. */
+  constructor(
+    private readonly sessionTimeoutMs: number,
+    private readonly reachableAtMs = -Infinity,
+  ) {}
 
   recordRollback(): void {
     this.#isRolledBack = true;
@@ -69,7 +73,8 @@ export class RollbackReports {
     const waitingFor = [...brokers.keys()].filter((id) => !this.#seenOffsets.has(id) || this.#unfinished.has(id));
     if (waitingFor.length === 0 || !isElectable(topics, brokerId)) return false;
     // Counted from the first broker that waits, because the brokers may be restarted long after the rollback.
-    this.#deadlineMs ??= nowMs + Math.min(WAIT_SESSIONS * this.sessionTimeoutMs, MAX_WAIT_MS);
+    this.#deadlineMs ??=
+      Math.max(nowMs, this.reachableAtMs) + Math.min(WAIT_SESSIONS * this.sessionTimeoutMs, MAX_WAIT_MS);
     if (nowMs >= this.#deadlineMs) return false;
     if (!this.#held.has(brokerId)) {
       this.#held.add(brokerId);

@@ -22,6 +22,7 @@ export interface TestControllerOptions {
   readonly config?: Readonly<Record<string, unknown>>;
   readonly store?: StoreFactory;
   readonly clock?: Clock;
+  readonly dnsCacheMs?: number;
 }
 
 const ADDRESS = { host: '127.0.0.1', port: 7800 };
@@ -38,7 +39,7 @@ export async function startController(options: TestControllerOptions = {}): Prom
   const environment = environmentFor(options.clock);
   const store = options.store ?? new MemoryStoreFactory();
   const config = controllerConfig.parse({ 'node.id': 1, 'metadata.log.dir': 'metadata', ...options.config });
-  const role = createController({ config, environment, connector, store });
+  const role = createController({ config, environment, connector, store, dnsCacheMs: options.dnsCacheMs ?? 0 });
   local.register(`${ADDRESS.host}:${ADDRESS.port}`, role.services);
   await role.start(ADDRESS);
   const followers: MetadataFollower[] = [];
