@@ -40,6 +40,12 @@ const EARLY_OPTIMIZATION_FLAG = '--interrupt-budget=30000';
  */
 const EARLY_YOUNG_COLLECTION_FLAG = '--minor-gc-task-trigger=40';
 
+/**
+ * V8 shrinks the heap of a process that looks idle 8 s after a full collection. That also discards optimized code, so a
+ * node whose traffic comes in bursts would serve them at about half its rate. These flags make it wait for a minute.
+ */
+const LATE_HEAP_SHRINKING_FLAGS = ['--memory-reducer-delay-ms=60000', '--gc-memory-reducer-start-delay-ms=60000'];
+
 /** Node.js ships its own modules with bytecode, which V8 rejects once a flag has changed. */
 const PRELOADED = [
   'node:http2',
@@ -78,7 +84,9 @@ export function tuneV8(): void {
   for (const name of PRELOADED) require(name);
   setFlagsFromString(HEAP_GROWTH_FLAG);
   setFlagsFromString(NO_PRETENURING_FLAG);
-  if (Number.parseInt(process.versions.node, 10) >= 24) setFlagsFromString(EARLY_YOUNG_COLLECTION_FLAG);
+  const release = Number.parseInt(process.versions.node, 10);
+  if (release >= 24) setFlagsFromString(EARLY_YOUNG_COLLECTION_FLAG);
+  if (release >= 26) for (const flag of LATE_HEAP_SHRINKING_FLAGS) setFlagsFromString(flag);
   // If a full collection finds none of process.nextTick's objects alive, V8 discards their shape and creates all later
   // ones on a slow path. That costs 3% of the event loop under a load of unary calls, so keep one alive.
   process.nextTick(() => retained.push(executionAsyncResource()));
