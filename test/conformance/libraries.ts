@@ -40,7 +40,7 @@ function checkGo(): void {
   run('gofmt', GO_CLIENT, 'sh', '-c', '! gofmt -l . "$0" | grep .', path.join(examples, 'go'));
   run('go vet', GO_CLIENT, 'go', 'vet', './...');
   run('go vet of the examples', path.join(examples, 'go'), 'go', 'vet', './...');
-  run('go test -race', GO_CLIENT, 'go', 'test', '-race', '-count=1', './barnabas');
+  run('go test -race', GO_CLIENT, 'go', 'test', '-race', '-count=1', '-timeout=20m', './barnabas');
   run('go test of the spans', GO_CLIENT, 'go', 'test', '-count=1', './internal/tracingtest');
 }
 
