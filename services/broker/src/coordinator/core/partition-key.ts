@@ -30,6 +30,11 @@ const setsOf = new WeakMap<readonly internal.GroupTopicPartitions[], ReadonlySet
 const ownedOf = new WeakMap<readonly internal.GroupTopicPartitions[], OwnedPartitions>();
 
 export function toTopicPartitions(keys: Iterable<PartitionKey>): internal.GroupTopicPartitions[] {
+  return groupByTopic(keys, () => undefined);
+}
+
+/** For a list that is converted back at once. The list keeps a set of its keys alive. */
+export function toCachedTopicPartitions(keys: Iterable<PartitionKey>): internal.GroupTopicPartitions[] {
   const sorted = new Set<PartitionKey>();
   const topics = groupByTopic(keys, (key) => void sorted.add(key));
   setsOf.set(topics, sorted);

@@ -1,5 +1,5 @@
 /** Builders for group and member records, so that each record type is written in only one way. */
-import { toOwnedTopicPartitions, toTopicPartitions } from '../../coordinator/core/partition-key.js';
+import { toCachedTopicPartitions, toOwnedTopicPartitions } from '../../coordinator/core/partition-key.js';
 import type { PartitionKey, TopicPartitionId } from '../../coordinator/core/partition-key.js';
 import type { CommittedOffset, GroupImage } from './state/group-image.js';
 import { memberValue } from './state/member-description.js';
@@ -29,7 +29,7 @@ export function targetRecord(groupId: string, assignmentEpoch: number): GroupRec
 }
 
 export function targetMemberRecord(groupId: string, memberId: string, target: ReadonlySet<PartitionKey>): GroupRecord {
-  return { type: 'targetMember', key: { groupId, memberId }, value: { topics: toTopicPartitions(target) } };
+  return { type: 'targetMember', key: { groupId, memberId }, value: { topics: toCachedTopicPartitions(target) } };
 }
 
 export function currentAssignmentRecord(groupId: string, memberId: string, current: CurrentAssignment): GroupRecord {
