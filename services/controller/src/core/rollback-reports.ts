@@ -10,7 +10,7 @@ import type { MetadataImage } from '@barnabas/metadata';
 
 /** Long enough for a supervisor to restart the brokers, which exit when they meet the older metadata. */
 const WAIT_SESSIONS = 3;
-/** Half of the default initial.broker.registration.timeout.ms. */
+/** Half of the default initial.broker.registration.timeout.ms. With the DNS wait, a held broker can reach that timeout. */
 const MAX_WAIT_MS = 30_000;
 
 /** A broker that is kept fenced. */
