@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
 import type { Random } from '@barnabas/common';
-import type { History, KeyState, Served, TransactionState, Written } from './checker.js';
+import type { History, KeyState, Place, Served, TransactionState, Written } from './checker.js';
 
 const [MANY, LARGE, COMPACTED, TRANSACTIONS] = ['many', 'large', 'compacted', 'transactions'];
 const PARTITIONS = new Map([
@@ -158,6 +158,22 @@ export async function readBack(client: BarnabasClient, { committedOffset, transa
     await (await client.producer({ transactionalId: TRANSACTIONAL_ID }).transaction()).abort();
   const producer = client.producer();
   await Promise.all(partitions.map((place) => producer.send({ ...place, key: LAST, value: LAST })));
+  const { records, keys } = await readToLast(client, partitions);
+  // A reader that takes longer than delete.retention.ms can get a value and miss its tombstone, as in Kafka. The value
+  // was removed before the tombstone, so a second read does not find it, unless the key has really come back.
+  const again = await readToLast(
+    client,
+    partitions.filter(({ topic }) => topic === COMPACTED),
+  );
+  for (const key of keys.keys()) if (!again.keys.has(key)) keys.set(key, null);
+  const [committed] = committedOffset < 0 ? [] : await client.consumer({ groupId: GROUP }).committed([COMMITTED]);
+  return { topics, records, keys, committedOffset: committed?.offset ?? -1 };
+}
+
+async function readToLast(
+  client: BarnabasClient,
+  partitions: readonly Omit<Place, 'offset'>[],
+): Promise<{ readonly records: Served['records']; readonly keys: Map<string, number | null> }> {
   const records: Served['records'][number][] = [];
   const keys = new Map<string, number | null>();
   const consumer = client.consumer({ isolationLevel: 'read_committed' });
@@ -180,6 +196,5 @@ export async function readBack(client: BarnabasClient, { committedOffset, transa
       if (remainingPartitions === 0) break;
     }
   }
-  const [committed] = committedOffset < 0 ? [] : await client.consumer({ groupId: GROUP }).committed([COMMITTED]);
-  return { topics, records, keys, committedOffset: committed?.offset ?? -1 };
+  return { records, keys };
 }
