@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemRandom } from '@barnabas/common/system';
 import { announcedFeatures, randomUuid } from '@barnabas/metadata';
-import { internal } from '@barnabas/protocol';
+import { internal, toBarnabasError } from '@barnabas/protocol';
 import { createConnector, serve } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
 import { until } from '../../support/until.js';
@@ -49,15 +49,14 @@ export class StandIns {
     this.#connectors.push(connector);
     const channelTo = (id: number) => connector.channel(this.controllers[id - 1] ?? '');
     const active = () => channelTo(this.#activeId).client(SERVICE);
-    const { brokerEpoch } = await active().registerBroker(
-      internal.RegisterBrokerRequest.create({
-        brokerId,
-        rack: rackOf(brokerId),
-        incarnationId: randomUuid(systemRandom),
-        features: announcedFeatures(),
-        endpoints: [{ name: 'CLIENT', host: '127.0.0.1', port: (await this.#server).port }],
-      }),
-    );
+    const registration = internal.RegisterBrokerRequest.create({
+      brokerId,
+      rack: rackOf(brokerId),
+      incarnationId: randomUuid(systemRandom),
+      features: announcedFeatures(),
+      endpoints: [{ name: 'CLIENT', host: '127.0.0.1', port: (await this.#server).port }],
+    });
+    const { brokerEpoch } = await this.#whenActive(() => active().registerBroker(registration));
     const heartbeat = () =>
       active().brokerHeartbeat(
         internal.BrokerHeartbeatRequest.create({
@@ -67,7 +66,7 @@ export class StandIns {
           timeMs: Date.now(),
         }),
       );
-    await heartbeat();
+    await this.#whenActive(heartbeat);
     channelTo(1 + (brokerId % this.controllers.length))
       .client(UNDECODED)
       .followMetadata(internal.FollowMetadataRequest.create({ nodeId: brokerId }))
@@ -80,6 +79,17 @@ export class StandIns {
       }
     };
     void run();
+  }
+
+  /** Retries as a broker does. A Raft leader accepts calls only after it has applied the entries of earlier terms. */
+  #whenActive<T>(call: () => Promise<T>): Promise<T> {
+    const attempt = () =>
+      call().catch(async (error: unknown) => {
+        if (toBarnabasError(error).errorName !== 'NOT_CONTROLLER') throw error;
+        await this.quorum();
+        return undefined;
+      });
+    return until(attempt, 'the active controller');
   }
 
   async close(): Promise<void> {
