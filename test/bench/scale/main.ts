@@ -2,11 +2,10 @@
  * The longest turn of a controller in a large cluster, and of a broker with a large group. Needs Linux or macOS.
  * Options: --only cluster,group, --brokers N (200), --partitions N (1,000,000), --members N (5,000), --json FILE.
  */
-import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { chosen, endWith, positive } from '../../support/suite-helpers.js';
+import { chosen, endWith, positive, withDataDirectory } from '../../support/suite-helpers.js';
 import { Rows } from '../result-table.js';
 import { measureLargeCluster } from './large-cluster.js';
 import { measureLargeGroup } from './large-group.js';
@@ -26,17 +25,22 @@ endWith(async () => {
     brokers: positive(values.brokers, '--brokers'),
     partitions: positive(values.partitions, '--partitions'),
   };
+  const members = positive(values.members, '--members');
   const rows = new Rows();
   for (const part of chosen(values.only, ['cluster', 'group'], 'part')) {
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'barnabas-bench-'));
-    const nodes = new ProbedNodes(directory, rows);
-    try {
-      if (part === 'cluster') await measureLargeCluster(nodes, size);
-      else await measureLargeGroup(nodes, positive(values.members, '--members'));
-    } finally {
-      await nodes.close();
-      fs.rmSync(directory, { recursive: true, force: true });
-    }
+    await withDataDirectory(undefined, 'bench', async (directory) => {
+      const nodes = new ProbedNodes(directory, rows);
+      try {
+        if (part === 'cluster') await measureLargeCluster(nodes, size);
+        else await measureLargeGroup(nodes, members);
+        return 0;
+      } catch (error) {
+        console.error(`The logs of the nodes are in ${directory}.`);
+        throw error;
+      } finally {
+        await nodes.close();
+      }
+    });
   }
   rows.report(values.json);
   return 0;
