@@ -181,6 +181,14 @@ describe('reassignment', () => {
     expect([isReassigning(dead.next), show(dead)]).toEqual([true, '1 isr 1,2']);
   });
 
+  test.each([2, 3])('keeps a reassignment open while a target broker shuts down (min.insync.replicas %i)', (minIsr) => {
+    const change = { replicas: [2, 1, 3, 4], isr: [4, 1, 3], leader: 4, addingReplicas: [2], removingReplicas: [4] };
+    const waiting = after(partitionState(change), { isr: [4, 1, 3, 2] }, { up, leaving: [1], minIsr });
+    expect([isReassigning(waiting.next), show(waiting)]).toEqual([true, '4 isr 4,3,2']);
+    const done = after(waiting.next, { isr: [4, 3, 2, 1] }, { up, minIsr });
+    expect([done.next.replicas, show(done)]).toEqual([[2, 1, 3], '2* isr 3,2,1']);
+  });
+
   test('completes a reassignment at once if no data has to be copied', () => {
     const assignment = { replicas: [1, 2, 3], addingReplicas: [], removingReplicas: [1] };
     const done = after(partitionState({}), { assignment }, { up });

@@ -7,7 +7,7 @@
  *   1  A broker that is down leaves the ISR. So does one that is shutting down, if min.insync.replicas others remain.
  *      Only ISR and ELR members are known to hold all committed records, so the last members stay listed in the ISR
  *      when none of them is running. A replica on a hung disk leaves when stalled-disks.ts says so.
- *   2  A reassignment completes when all target replicas are in sync and one of them can lead.
+ *   2  A reassignment completes when all target replicas are in sync after rule 1, and one of them can lead.
  *   3  A replica that leaves the ISR joins the ELR if the ISR is then smaller than min.insync.replicas, unless the
  *      replica may be missing committed records. Otherwise the ELR is empty.
  *   4  The leader is the first of these that exists:
@@ -146,7 +146,7 @@ class Transition {
     if (!isReassigning(assignment) || settled.leader === NO_LEADER) return settled;
     const target = targetOf(assignment);
     const isComplete = (inSync: readonly number[]) => target.every((id) => inSync.includes(id));
-    if (isComplete(this.#inSync(assignment))) {
+    if (isComplete(this.#inSync(assignment)) && isComplete(settled.isr)) {
       const completed = this.#settle({ replicas: target, addingReplicas: [], removingReplicas: [] });
       // If all target replicas are shutting down, postpone completion and let another replica lead.
       return completed.leader === NO_LEADER ? settled : completed;
