@@ -285,6 +285,19 @@ describe('static members', () => {
     expect(script.member.isOver).toBe(true);
   });
 
+  test('a suspension or a coordinator outage does not count toward the wait for an instance id', () => {
+    const script = new Script({ instanceId: 'i' }).start();
+    script.fail(script.sent().id, 'UNRELEASED_INSTANCE_ID');
+    script.take();
+    script.now += 10 * REBALANCE;
+    script.member.tick(script.now);
+    script.fail(script.sent().id, 'UNRELEASED_INSTANCE_ID');
+    expect(script.kinds()).toEqual([]);
+    script.now = script.member.nextDeadlineMs;
+    script.member.tick(script.now);
+    expect(script.sent().heartbeat.kind).toBe('join');
+  });
+
   test('a static member that closes while its instance id is still in use sends no leave heartbeat', () => {
     const script = new Script({ instanceId: 'i' }).start();
     script.fail(script.sent().id, 'UNRELEASED_INSTANCE_ID');

@@ -70,7 +70,8 @@ export class Member {
   #consecutiveFencings = 0;
   /** The send time of the last heartbeat that completed, with or without a response. */
   #endedSentAtMs = Number.NEGATIVE_INFINITY;
-  #unreleasedSinceMs: number | undefined;
+  /** Joins that were rejected because another member has the instance id. */
+  #rejectedJoins = 0;
   /** A coordinator may know of this member. */
   #mayBeKnown = false;
   /** `joined` has been emitted for this incarnation. */
@@ -215,7 +216,7 @@ export class Member {
     this.#acknowledgedCount = Math.max(this.#acknowledgedCount, request.updateCount);
     this.#accepted = request.subscription ?? this.#accepted;
     this.#consecutiveFencings = 0;
-    this.#unreleasedSinceMs = undefined;
+    this.#rejectedJoins = 0;
     this.#intervalMs = response.heartbeatIntervalMs > 0 ? response.heartbeatIntervalMs : this.#intervalMs;
     this.#sessionTimeoutMs = response.sessionTimeoutMs > 0 ? response.sessionTimeoutMs : this.#sessionTimeoutMs;
     const hasUpdate = response.memberEpoch !== this.#epoch || response.assignment !== undefined;
@@ -315,17 +316,19 @@ export class Member {
     if (this.#consecutiveFencings++ > 0) this.#notBeforeMs = nowMs + RECOVERY.retryMs;
   }
 
-  /** The previous holder of the instance id may be dead. Its place becomes free when its session expires. */
+  /**
+   * The previous holder of the instance id may be dead. Its place becomes free when its session expires. The wait is
+   * counted in attempts, because that session does not run out while the coordinator is down or suspended.
+   */
   #waitForInstance(error: BarnabasError, nowMs: number): void {
-    this.#unreleasedSinceMs ??= nowMs;
-    const isFinished = nowMs - this.#unreleasedSinceMs >= this.#settings.rebalanceTimeoutMs;
-    if (this.#phase !== 'joining' || isFinished) {
+    const waitedMs = this.#rejectedJoins++ * RECOVERY.instanceMs;
+    if (this.#phase !== 'joining' || waitedMs >= this.#settings.rebalanceTimeoutMs) {
       this.#end(error);
       return;
     }
     // Another member holds the place, so leaving while waiting needs no request.
     this.#mayBeKnown = false;
-    if (this.#unreleasedSinceMs === nowMs) this.#effects.push({ kind: 'waiting', error });
+    if (waitedMs === 0) this.#effects.push({ kind: 'waiting', error });
     this.#notBeforeMs = nowMs + RECOVERY.instanceMs;
   }
 
