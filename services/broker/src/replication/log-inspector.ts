@@ -91,11 +91,12 @@ export class LogInspector {
   async #read(partition: ReplicaPartition): Promise<internal.InspectedLog> {
     const { driver, logger, onFault } = this.options;
     try {
-      const { gaps, epochs, ...offsets } = await driver.inspectLog(partition, (log) => this.#verify(log, partition));
+      const inspected = await driver.inspectLog(partition, (log) => this.#verify(log, partition));
+      const { gaps, tieredGaps = [], epochs, ...offsets } = inspected;
       const { log, lost } = partition;
       const isDamaged = gaps.length > 0 || lost !== undefined || (log.kind === 'offline' && log.lost !== undefined);
       const usable = partition.isLogFailed ? LogCondition.FAILED : LogCondition.ONLINE;
-      const summary = { ...offsets, gaps: [...gaps], epochs: [...epochs] };
+      const summary = { ...offsets, gaps: [...gaps], tieredGaps: [...tieredGaps], epochs: [...epochs] };
       return { condition: isDamaged ? LogCondition.DAMAGED : usable, summary };
     } catch (error) {
       if (error instanceof InvariantError) onFault(error);

@@ -122,10 +122,13 @@ function sharedEndOffset(log: Log, other: Log): number {
   return differences.reduce((a, b) => Math.min(a, b), Math.min(log.logEndOffset, other.logEndOffset));
 }
 
-function intactOffsets({ logStartOffset, gaps }: Log, startOffset: number, endOffset: number): number {
+/** Includes the gaps that tiered storage can fill. The stated loss does not rely on those, because the fill may fail. */
+function intactOffsets({ logStartOffset, gaps, tieredGaps }: Log, startOffset: number, endOffset: number): number {
   const overlap = (from: number, to: number): number =>
     Math.max(0, Math.min(to, endOffset) - Math.max(from, startOffset, logStartOffset));
-  return gaps.reduce((sum, gap) => sum - overlap(gap.fromOffset, gap.toOffset), overlap(0, endOffset));
+  const sizeOf = (ranges: Log['gaps']): number =>
+    ranges.reduce((sum, { fromOffset, toOffset }) => sum + overlap(fromOffset, toOffset), 0);
+  return overlap(0, endOffset) - sizeOf(gaps) + sizeOf(tieredGaps);
 }
 
 function lossOf(chosen: Replica, replicas: readonly Replica[], { isr }: PartitionImage): v1.ElectionLoss {

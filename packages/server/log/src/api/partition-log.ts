@@ -318,6 +318,8 @@ export interface LogSummary {
   readonly highWatermark: number;
   /** The offsets whose records are lost, in order. */
   readonly gaps: readonly OffsetRange[];
+  /** The parts of `gaps` that a repair is expected to restore from tiered storage. */
+  readonly tieredGaps?: readonly OffsetRange[];
   readonly epochs: readonly EpochStart[];
   /** False if the log may once have had records after `logEndOffset`. */
   readonly isEndKnown: boolean;

@@ -157,11 +157,11 @@ class LogDisks implements LogManager {
     return known === undefined ? this.#create(partition, manager, this.disks, open) : open(manager);
   }
 
-  async inspectLog(partition: TopicPartition, _config: LogConfig, leaderEpoch: number): Promise<LogSummary> {
+  async inspectLog(partition: TopicPartition, config: LogConfig, leaderEpoch: number): Promise<LogSummary> {
     const id = idOf(partition);
     await this.#changing.get(id);
     const disk = this.managersByLog.get(id) ?? this.managersOfLost.get(id) ?? this.#leastLoaded(this.disks);
-    return disk.inspectLog(partition, leaderEpoch);
+    return disk.inspectLog(partition, leaderEpoch, config.remoteStorageEnable === true);
   }
 
   /** A disk may have failed without anybody noticing, so a new log that it rejects goes to another one. */

@@ -144,13 +144,15 @@ export class StoredLogManager {
     });
   }
 
-  inspectLog(partition: TopicPartition, leaderEpoch: number): Promise<LogSummary> {
+  inspectLog(partition: TopicPartition, leaderEpoch: number, isTiered = false): Promise<LogSummary> {
     return this.files.runSerialized(partition, async () => {
       this.#checkOpen();
       this.files.checkOwned(partition);
       const log = this.log(partition);
       if (log?.offline !== undefined) throw log.offline;
-      return log?.summary() ?? this.#opener.inspect(partition, leaderEpoch);
+      const { timers, logger, remote } = this.options;
+      const tier = isTiered ? { timers, logger, remote } : undefined;
+      return log?.summary() ?? this.#opener.inspect(partition, leaderEpoch, tier);
     });
   }
 

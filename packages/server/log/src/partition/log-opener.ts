@@ -13,7 +13,8 @@ import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
 import { StoredPartitionLog } from './stored-partition-log.js';
 import type { LogEnvironment } from './log-parts.js';
-import { fillGapsFromTier, recoverFromTier } from './recover-from-tier.js';
+import { fillGapsFromTier, findGapsInTier, recoverFromTier } from './recover-from-tier.js';
+import type { TierAccess } from './recover-from-tier.js';
 import type { LogSummary } from '../api/partition-log.js';
 import type { OpenLogOptions } from '../api/manager-options.js';
 import type { LogId, TopicPartition } from '../api/topic-partition.js';
@@ -80,7 +81,7 @@ export class LogOpener {
   }
 
   /** Reads a closed log without repairing it. Throws KAFKA_STORAGE_ERROR if the disk fails. */
-  async inspect(log: TopicPartition, leaderEpoch: number): Promise<LogSummary> {
+  async inspect(log: TopicPartition, leaderEpoch: number, tier?: TierAccess): Promise<LogSummary> {
     try {
       const expected = await this.#expected(log);
       const isStored = (await this.directory.find(log)) !== undefined;
@@ -88,7 +89,10 @@ export class LogOpener {
       const scan = await (isStored
         ? this.#recoveries.run(() => this.#scan(log, options))
         : scanLog(undefined, options));
-      return summaryOf(expected, scan, this.directory.journal.pendingKeyBounds(this.directory.locationOf(log)));
+      const journalKeys = this.directory.journal.pendingKeyBounds(this.directory.locationOf(log));
+      const summary = summaryOf(expected, scan, journalKeys);
+      if (tier === undefined) return summary;
+      return { ...summary, tieredGaps: await findGapsInTier(log, tier, scan) };
     } catch (error) {
       throw error instanceof StoreError ? failedStorage(log, error) : error;
     }

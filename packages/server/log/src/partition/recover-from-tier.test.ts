@@ -74,7 +74,8 @@ test('recovery keeps local records that differ from the objects', async () => {
   expect(await readAll(await acceptLoss())).toEqual(values);
 });
 
-test('damaged local batches are restored from their objects', async () => {
+/** Returns the values of a tiered log whose second epoch starts at offset 4. */
+async function damageBatches(offsets: readonly number[]): Promise<string[]> {
   const log = await world.open({ ...CONFIG, localRetentionBytes: -1 });
   const values = [...(await fill(log, 4, 1)), ...(await fill(log, 10, 2))];
   expect(await upload(log)).toBeGreaterThan(8);
@@ -82,8 +83,39 @@ test('damaged local batches are restored from their objects', async () => {
   const disk = present(world.memory.disk(ORDERS_LOCATION), 'the log');
   for (const { key } of disk.written.range({ chunkBytes: 1 })) {
     const { offset = -1, kind } = decodeKey(key) ?? {};
-    if ([2, 3, 4, 7].includes(offset) && kind !== 'segmentEnd') disk.corrupt(key, (value) => value.fill(0, 70));
+    if (offsets.includes(offset) && kind !== 'segmentEnd') disk.corrupt(key, (value) => value.fill(0, 70));
   }
+  return values;
+}
+
+/** Returns the gaps, and their parts that are in tiered storage. */
+async function inspect(config = CONFIG) {
+  const { gaps, tieredGaps = [] } = await (await world.manager()).inspectLog(ORDERS, config, EPOCH);
+  return [gaps, tieredGaps].map((ranges) => ranges.map((one) => `${one.fromOffset}-${one.toOffset}`).join());
+}
+
+test('an inspection tells which gaps tiered storage can fill', async () => {
+  const values = await damageBatches([1, 7, 12]);
+  expect(await inspect()).toEqual(['1-2,7-8,12-13', '1-2,7-8']);
+  expect(await readAll(await acceptLoss())).toEqual(values.toSpliced(12, 1));
+});
+
+test('an inspection relies on no object if the topic is no longer tiered, or the store fails or hangs', async () => {
+  await damageBatches([1, 7]);
+  expect(await inspect({ ...CONFIG, remoteStorageEnable: false })).toEqual(['1-2,7-8', '']);
+  await world.stop();
+  objects.failure = 'the network is down';
+  expect(await inspect()).toEqual(['1-2,7-8', '']);
+  await world.stop();
+  jest.spyOn(objects, 'list').mockImplementation(() => {
+    world.time.advance(3_000);
+    return new Promise(() => undefined);
+  });
+  expect(await inspect()).toEqual(['1-2,7-8', '']);
+});
+
+test('damaged local batches are restored from their objects', async () => {
+  const values = await damageBatches([2, 3, 4, 7]);
   const recovered = await acceptLoss();
   expect([recovered.tier?.localStartOffset, await readAll(recovered)]).toEqual([0, values]);
 });

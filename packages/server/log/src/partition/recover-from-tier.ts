@@ -4,7 +4,7 @@
  * Gaps within the local files, and the damaged ends of tiered segments, are restored from the objects too.
  * An interrupted recovery can be repeated. Protocol: docs/protocols/partition-log.md, section 10.
  */
-import { formatPartition, partitionDataId } from '@barnabas/common';
+import { deferred, formatPartition, InvariantError, partitionDataId } from '@barnabas/common';
 import type { DestructionPermit } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
 import { outcomeOf } from '../state/log-transactions.js';
@@ -16,13 +16,19 @@ import { scanLog } from '../recovery/scan-log.js';
 import type { LogScan, ScanOptions } from '../recovery/scan-log.js';
 import { fitCopy } from '../repair/fit-copy.js';
 import { writePatch } from '../storage/stored-ranges.js';
+import type { Patch } from '../storage/stored-ranges.js';
 import type { LogEnvironment } from './log-parts.js';
+import type { OffsetRange } from '../api/partition-log.js';
 import type { RemoteSegment, RemoteSegments } from '../api/tiered-storage.js';
 import type { TopicPartition } from '../api/topic-partition.js';
 import { segmentEndsOf } from '../tier/tiered-log-state.js';
 import type { RemotePart } from '../tier/tiered-log-state.js';
 
+export type TierAccess = Pick<LogEnvironment, 'remote' | 'timers' | 'logger'>;
+
 const READ_BYTES = 4 * 1024 * 1024;
+/** The time limit keeps a slow store from blocking the election of a replica that does not need it. */
+const MAX_INSPECTION_MS = 3_000;
 
 /** Returns the local log start offset. `isStored` is false if the log has no directory. */
 export async function recoverFromTier(
@@ -139,6 +145,43 @@ export async function fillGapsFromTier(
   permit: DestructionPermit,
 ): Promise<void> {
   if (remote === undefined) return;
+  for await (const patch of patchesOf(log, remote, scan)) await writePatch(storage, patch, permit);
+}
+
+/** Returns the ranges that `fillGapsFromTier` would restore, as far as they can be read in time. Changes nothing. */
+export async function findGapsInTier(
+  log: TopicPartition,
+  { remote, timers, logger }: TierAccess,
+  scan: LogScan,
+): Promise<OffsetRange[]> {
+  const found: OffsetRange[] = [];
+  if (remote === undefined || scan.gaps.length === 0) return found;
+  const timeout = deferred<never>();
+  const timer = timers.after(MAX_INSPECTION_MS, () =>
+    timeout.reject(new Error(`The reads took longer than ${MAX_INSPECTION_MS} ms`)),
+  );
+  const patches = patchesOf(log, remote, scan);
+  try {
+    for (;;) {
+      const { done, value: patch } = await Promise.race([patches.next(), timeout.promise]);
+      if (done === true) break;
+      found.push({ fromOffset: patch.fromOffset, toOffset: patch.toOffset });
+    }
+  } catch (error) {
+    if (error instanceof InvariantError) throw error;
+    logger.warn('Failed to read the damaged records of a log from tiered storage', {
+      partition: formatPartition(log),
+      error,
+      action: 'repair tiered storage and restart this broker, or an unclean election may prefer another replica',
+    });
+  } finally {
+    timer.cancel();
+  }
+  return found;
+}
+
+/** Yields consecutive patches from the start of each gap, in order. */
+async function* patchesOf(log: TopicPartition, remote: RemoteSegments, scan: LogScan): AsyncGenerator<Patch, void> {
   const fail = failureOf(log);
   const epochs = new LeaderEpochs(scan.epochs);
   const objects = (await remote.segments(log).catch(fail))
@@ -157,7 +200,7 @@ export async function fillGapsFromTier(
       const own = { ...history, fromOffset, toOffset, startOffset: -1, hasEpoch };
       const patch = fitCopy(own, { ...history, batches, isSetAside: false });
       if (patch === undefined) break;
-      await writePatch(storage, patch, permit);
+      yield patch;
       next = patch.toOffset;
     }
   }

@@ -341,6 +341,8 @@ export interface LogSummary {
   isEndKnown: boolean;
   /** The start of the first transaction whose outcome the log does not show, or -1. */
   undecidedFromOffset: number;
+  /** The parts of `gaps` that a repair is expected to restore from tiered storage. */
+  tieredGaps: LogGap[];
 }
 
 /** Offsets whose records a log has lost. */
@@ -2371,6 +2373,7 @@ function createBaseLogSummary(): LogSummary {
     epochs: [],
     isEndKnown: false,
     undecidedFromOffset: 0,
+    tieredGaps: [],
   };
 }
 
@@ -2396,6 +2399,9 @@ export const LogSummary = {
     }
     if (message.undecidedFromOffset !== 0) {
       writer.uint32(56).int64(message.undecidedFromOffset);
+    }
+    for (const v of message.tieredGaps) {
+      LogGap.encode(v!, writer.uint32(66).fork()).ldelim();
     }
     return writer;
   },
@@ -2456,6 +2462,13 @@ export const LogSummary = {
 
           message.undecidedFromOffset = longToNumber(reader.int64() as Long);
           continue;
+        case 8:
+          if (tag !== 66) {
+            break;
+          }
+
+          message.tieredGaps.push(LogGap.decode(reader, reader.uint32()));
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2477,6 +2490,7 @@ export const LogSummary = {
     message.epochs = object.epochs?.map((e) => LogEpoch.fromPartial(e)) || [];
     message.isEndKnown = object.isEndKnown ?? false;
     message.undecidedFromOffset = object.undecidedFromOffset ?? 0;
+    message.tieredGaps = object.tieredGaps?.map((e) => LogGap.fromPartial(e)) || [];
     return message;
   },
 };
