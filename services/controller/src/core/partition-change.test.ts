@@ -189,6 +189,12 @@ describe('reassignment', () => {
     expect([done.next.replicas, show(done)]).toEqual([[2, 1, 3], '2* isr 3,2,1']);
   });
 
+  test('keeps a reassignment open while brokers that shut down are needed in the ISR', () => {
+    const change = { replicas: [2, 1, 3, 4], isr: [4, 1, 3], leader: 4, addingReplicas: [2], removingReplicas: [4] };
+    const waiting = after(partitionState(change), { isr: [4, 1, 3, 2] }, { up, leaving: [1, 3], minIsr: 3 });
+    expect([isReassigning(waiting.next), show(waiting)]).toEqual([true, '4 isr 4,1,3,2']);
+  });
+
   test('completes a reassignment at once if no data has to be copied', () => {
     const assignment = { replicas: [1, 2, 3], addingReplicas: [], removingReplicas: [1] };
     const done = after(partitionState({}), { assignment }, { up });

@@ -7,7 +7,7 @@
  *   1  A broker that is down leaves the ISR. So does one that is shutting down, if min.insync.replicas others remain.
  *      Only ISR and ELR members are known to hold all committed records, so the last members stay listed in the ISR
  *      when none of them is running. A replica on a hung disk leaves when stalled-disks.ts says so.
- *   2  A reassignment completes when all target replicas are in sync after rule 1, and one of them can lead.
+ *   2  A reassignment completes when all target replicas are in sync, and none of their brokers is shutting down.
  *   3  A replica that leaves the ISR joins the ELR if the ISR is then smaller than min.insync.replicas, unless the
  *      replica may be missing committed records. Otherwise the ELR is empty.
  *   4  The leader is the first of these that exists:
@@ -145,12 +145,11 @@ class Transition {
     const settled = this.#settle(assignment);
     if (!isReassigning(assignment) || settled.leader === NO_LEADER) return settled;
     const target = targetOf(assignment);
+    // A broker that is shutting down is about to leave the ISR, so the old replicas are still needed.
+    if (!target.every((id) => this.context.brokerStates.serves(id))) return settled;
     const isComplete = (inSync: readonly number[]) => target.every((id) => inSync.includes(id));
-    if (isComplete(this.#inSync(assignment)) && isComplete(settled.isr)) {
-      const completed = this.#settle({ replicas: target, addingReplicas: [], removingReplicas: [] });
-      // If all target replicas are shutting down, postpone completion and let another replica lead.
-      return completed.leader === NO_LEADER ? settled : completed;
-    }
+    if (isComplete(this.#inSync(assignment)))
+      return this.#settle({ replicas: target, addingReplicas: [], removingReplicas: [] });
     // A replica just elected from outside the ISR may be the entire target. One that leads in name only is not.
     const usable = settled.isr.filter((id) => !settled.offlineReplicas.includes(id));
     return isComplete(usable) ? new Transition(settled, {}, this.context).next() : settled;
