@@ -562,7 +562,7 @@ type SubscribeStart struct {
 	Pattern string `protobuf:"bytes,3,opt,name=pattern,proto3" json:"pattern,omitempty"`
 	// The instance id of a static member (Kafka's group.instance.id); empty for dynamic members. If another member is
 	// using it, the node sends a `partition_error` with UNRELEASED_INSTANCE_ID and waits for that member to leave or for
-	// its session to expire. After max_poll_interval_ms, the stream ends with that error.
+	// its session to expire. After at least max_poll_interval_ms, the stream ends with that error.
 	InstanceId string `protobuf:"bytes,4,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	// The client's rack (Kafka's client.rack). The assignor prefers partitions with replicas in this rack, and records
 	// are read from those replicas if the brokers allow it.

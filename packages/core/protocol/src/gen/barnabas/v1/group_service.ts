@@ -117,7 +117,7 @@ export interface SubscribeStart {
   /**
    * The instance id of a static member (Kafka's group.instance.id); empty for dynamic members. If another member is
    * using it, the node sends a `partition_error` with UNRELEASED_INSTANCE_ID and waits for that member to leave or for
-   * its session to expire. After max_poll_interval_ms, the stream ends with that error.
+   * its session to expire. After at least max_poll_interval_ms, the stream ends with that error.
    */
   instanceId: string;
   /**
