@@ -12,6 +12,8 @@ export interface DiskContents {
   readonly live: ReadonlySet<string>;
   /** Also those in stray, damaged and set-aside logs. */
   readonly all: ReadonlySet<string>;
+  /** Those of each log that is not live, by its location. */
+  readonly copies?: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
 /** In a census, the id of the bucket of tiered storage. */
@@ -44,14 +46,16 @@ export async function readDisk(files: MemoryStoreFactory): Promise<DiskContents>
   const snapshot = files.snapshot();
   const factory = withJournal(new ValueFileStores(snapshot, { isAllowed: () => false, minWriteBytes: 0 }), CHECKPOINTS);
   const [live, all] = [new Set<string>(), new Set<string>()];
+  const copies = new Map<string, ReadonlySet<string>>();
   for (const location of snapshot.locations()) {
     if (location.endsWith(`/${CHECKPOINTS}`) || location.endsWith('.deleted')) continue;
-    const sets = isLiveLog(location) ? [live, all] : [all];
+    const own = isLiveLog(location) ? live : new Set<string>();
+    if (own !== live) copies.set(location, own);
     const topic = partitionOfDirectory(location)?.topic;
     try {
       for await (const entry of dumpLog(location, { factory })) {
         for (const { tag, offset } of entry.kind === 'batch' ? tagsOf(entry.bytes, topic) : []) {
-          for (const set of sets) set.add(recordKey(tag, offset));
+          for (const set of [own, all]) set.add(recordKey(tag, offset));
         }
       }
     } catch (error) {
@@ -59,7 +63,7 @@ export async function readDisk(files: MemoryStoreFactory): Promise<DiskContents>
       if (!(error instanceof StoreError)) throw error;
     }
   }
-  return { live, all };
+  return { live, all, copies };
 }
 
 export function holdersOf(census: Census, key: string, where: keyof DiskContents = 'all'): number[] {

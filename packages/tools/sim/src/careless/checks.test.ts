@@ -51,6 +51,22 @@ test('the broker that a reason names must hold the record', () => {
   expect(check('broker 3')).toThrow('is not true');
 });
 
+test('a damaged copy may be removed only if the log that has replaced it holds the record', () => {
+  const [keys, none] = [new Set(['writer/0@0']), new Set<string>()];
+  const holder = '/data/logs/orders-0.0tnFd7dcQuCo7FJywkmQ2Q';
+  const name = `${holder}.damaged-1`;
+  const permit = { target: { name }, reason: { kind: 'held-elsewhere', copies: [{ holder }] } } as never;
+  const check = (own: Set<string>, other: Set<string>) => () => {
+    const census = new Map([
+      [1, { live: own, all: keys, copies: new Map([[name, keys]]) }],
+      [2, { live: other, all: other, copies: new Map() }],
+    ]);
+    checkReason(census, 1, permit, ledgerWithRecord().kept(), new Map());
+  };
+  expect(check(keys, none)).not.toThrow();
+  expect(check(none, keys)).toThrow('is not true');
+});
+
 test.each([
   ['writer/1', 'two replicas differ'],
   [undefined, 'has no open log'],

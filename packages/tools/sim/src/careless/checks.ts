@@ -9,7 +9,7 @@
 import { partitionDataId } from '@barnabas/common';
 import type { DestructionPermit } from '@barnabas/common';
 import { Violation } from '../kernel/violation.js';
-import { BUCKET, holdersOf } from './census.js';
+import { BUCKET, holdersOf, isLiveLog } from './census.js';
 import type { Census } from './census.js';
 import { describeRecord } from './ledger.js';
 import type { LedgerRecord } from './ledger.js';
@@ -67,12 +67,18 @@ export function checkReason(
   // Every replica has the tiered records.
   const isHolder = (id: number): boolean => isUnnamed || id === BUCKET || holders.includes(`broker ${id}`);
   const owner = target.kind === 'tiered-objects' ? BUCKET : brokerId;
+  // The target is a copy that was set aside, and the holder is the log that has replaced it on the same broker.
+  const replaced = holders.some(isLiveLog) ? census.get(owner)?.copies?.get(target.name) : undefined;
+  const isNamed = (id: number): boolean => (replaced === undefined ? holders.includes(`broker ${id}`) : id === owner);
   for (const record of covered) {
-    if (census.get(owner)?.live.has(record.key) !== true) continue;
+    if ((replaced ?? census.get(owner)?.live)?.has(record.key) !== true) continue;
     // The holder had the record until a disk fault. `last-copy` still fails if this copy is not kept.
-    if (damagedOn.get(record.key)?.some((id) => holders.includes(`broker ${id}`)) === true) continue;
+    if (damagedOn.get(record.key)?.some(isNamed) === true) continue;
     const needsOtherCopy = reason.kind === 'held-elsewhere' || (reason.kind === 'never-committed' && record.isRetry);
-    const others = holdersOf(census, record.key).filter((id) => id !== owner);
+    const others =
+      replaced === undefined
+        ? holdersOf(census, record.key).filter((id) => id !== owner)
+        : holdersOf(census, record.key, 'live').filter((id) => id === owner || id === BUCKET);
     if (needsOtherCopy && others.some(isHolder)) continue;
     throw new Violation('destruction-reason', `the reason "${reason.kind}" is not true of an acknowledged record`, {
       brokerId,
