@@ -12,7 +12,7 @@ export interface DiskContents {
   readonly live: ReadonlySet<string>;
   /** Also those in stray, damaged and set-aside logs. */
   readonly all: ReadonlySet<string>;
-  /** Those of each log that is not live, by its location. */
+  /** The records of each log that is not live, by its location. */
   readonly copies?: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
@@ -66,6 +66,6 @@ export async function readDisk(files: MemoryStoreFactory): Promise<DiskContents>
   return { live, all, copies };
 }
 
-export function holdersOf(census: Census, key: string, where: keyof DiskContents = 'all'): number[] {
+export function holdersOf(census: Census, key: string, where: 'live' | 'all' = 'all'): number[] {
   return [...census].filter(([, contents]) => contents[where].has(key)).map(([id]) => id);
 }
