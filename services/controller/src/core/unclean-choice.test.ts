@@ -16,8 +16,8 @@ function log(
 }
 
 const damaged = (fromOffset: number, toOffset: number): Log => log(100, { gaps: [{ fromOffset, toOffset }] }, DAMAGED);
-const FIRST_80 = [{ fromOffset: 0, toOffset: 80 }];
-const tiered = log(100, { gaps: FIRST_80, tieredGaps: FIRST_80 }, DAMAGED);
+const tiered = (fromOffset: number, toOffset: number): Log =>
+  log(100, { gaps: [{ fromOffset, toOffset }], tieredGaps: [{ fromOffset, toOffset }] }, DAMAGED);
 const wiped = log(0, { isEndKnown: false }, DAMAGED);
 const newer = log(60, {
   epochs: [
@@ -57,8 +57,9 @@ test.each([
   ['a damaged log over a short one', [damaged(25, 26), log(90)], 'broker 1, loses 25-26'],
   ['a short log over one that has lost more', [damaged(0, 80), log(90)], 'broker 2, loses 90-100'],
   ['a complete log over a damaged one', [damaged(25, 26), log(100)], 'broker 2'],
-  ['a log whose gap is in tiered storage over a short one', [tiered, log(90)], 'broker 1, loses 0-80'],
-  ['a complete log over one whose gap is in tiered storage', [tiered, log(100)], 'broker 2'],
+  ['a log whose gap is in tiered storage over a short one', [tiered(0, 80), log(90)], 'broker 1, loses 0-80'],
+  ['a complete log over one whose gap is in tiered storage', [tiered(0, 80), log(100)], 'broker 2'],
+  ['the log that needs less from tiered storage', [tiered(0, 80), tiered(10, 11)], 'broker 2, loses 10-11'],
   ['the less damaged log', [damaged(10, 30), damaged(70, 71)], 'broker 2, loses 70-71'],
   [
     'a committed record over an uncommitted one',

@@ -75,6 +75,7 @@ export function chooseUncleanLeader(
       endOffset,
       !isFailed,
       isDamaged === (kept === 0),
+      intactOffsets({ ...log, tieredGaps: [] }, startOffset, endOffset),
       isLastLeader,
     ];
   });
@@ -122,7 +123,7 @@ function sharedEndOffset(log: Log, other: Log): number {
   return differences.reduce((a, b) => Math.min(a, b), Math.min(log.logEndOffset, other.logEndOffset));
 }
 
-/** Includes the gaps that tiered storage can fill. The stated loss does not rely on those, because the fill may fail. */
+/** Includes the gaps that tiered storage can fill. The stated loss still lists them, because the fill may fail. */
 function intactOffsets({ logStartOffset, gaps, tieredGaps }: Log, startOffset: number, endOffset: number): number {
   const overlap = (from: number, to: number): number =>
     Math.max(0, Math.min(to, endOffset) - Math.max(from, startOffset, logStartOffset));

@@ -94,7 +94,7 @@ async function inspect(config = CONFIG) {
   return [gaps, tieredGaps].map((ranges) => ranges.map((one) => `${one.fromOffset}-${one.toOffset}`).join());
 }
 
-test('an inspection tells which gaps tiered storage can fill', async () => {
+test('an inspection reports which gaps tiered storage can fill', async () => {
   const values = await damageBatches([1, 7, 12]);
   expect(await inspect()).toEqual(['1-2,7-8,12-13', '1-2,7-8']);
   expect(await readAll(await acceptLoss())).toEqual(values.toSpliced(12, 1));

@@ -156,21 +156,26 @@ export async function findGapsInTier(
 ): Promise<OffsetRange[]> {
   const found: OffsetRange[] = [];
   if (remote === undefined || scan.gaps.length === 0) return found;
-  const timeout = deferred<never>();
-  const timer = timers.after(MAX_INSPECTION_MS, () =>
-    timeout.reject(new Error(`The reads took longer than ${MAX_INSPECTION_MS} ms`)),
-  );
+  const partition = formatPartition(log);
+  const timeout = deferred<undefined>();
+  const timer = timers.after(MAX_INSPECTION_MS, () => timeout.resolve(undefined));
   const patches = patchesOf(log, remote, scan);
   try {
     for (;;) {
-      const { done, value: patch } = await Promise.race([patches.next(), timeout.promise]);
-      if (done === true) break;
-      found.push({ fromOffset: patch.fromOffset, toOffset: patch.toOffset });
+      const next = await Promise.race([patches.next(), timeout.promise]);
+      if (next === undefined) {
+        logger.warn(`Stopped reading the damaged records of a log from tiered storage after ${MAX_INSPECTION_MS} ms`, {
+          partition,
+          action: 'preview an unclean election before you run it; it counts the unread records as lost',
+        });
+      }
+      if (next === undefined || next.done === true) break;
+      found.push({ fromOffset: next.value.fromOffset, toOffset: next.value.toOffset });
     }
   } catch (error) {
     if (error instanceof InvariantError) throw error;
     logger.warn('Failed to read the damaged records of a log from tiered storage', {
-      partition: formatPartition(log),
+      partition,
       error,
       action: 'repair tiered storage and restart this broker, or an unclean election may prefer another replica',
     });
