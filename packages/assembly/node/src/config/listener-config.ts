@@ -326,7 +326,7 @@ export const nodeConfig = defineConfig({
   }),
   'barnabas.dns.cache.ms': key(integer({ min: 0 }), {
     default: 0,
-    doc: 'How long DNS caches may return an outdated address, or none, for a restarted broker or controller. For this long after startup the node is not ready, and a broker rejoins only if a partition is unavailable without it. A controller starts the session timeout of a broker that has not reached it only after this time. After a metadata rollback, its wait for the reports of the brokers starts no earlier either.',
+    doc: 'How long DNS caches may return an outdated address, or none, for a restarted broker or controller. For this long after startup the node is not ready, and a broker rejoins only if a partition is unavailable without it. A controller starts the session timeout of a broker that has not reached it only after this time. After a metadata rollback, its wait for broker reports also starts only after this time.',
   }),
   'broker.http.port': key(port(), {
     default: 7780,

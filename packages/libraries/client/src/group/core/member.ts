@@ -318,7 +318,7 @@ export class Member {
 
   /**
    * The previous holder of the instance id may be dead. Its place becomes free when its session expires. The wait is
-   * counted in attempts, because that session does not run out while the coordinator is down or suspended.
+   * counted in attempts, because that session does not expire while the coordinator is down or suspended.
    */
   #waitForInstance(error: BarnabasError, nowMs: number): void {
     const waitedMs = this.#rejectedJoins++ * RECOVERY.instanceMs;

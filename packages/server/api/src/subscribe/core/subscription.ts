@@ -110,7 +110,7 @@ export class Subscription {
   /** Another member still holds the client's instance id. Tells the client why it is waiting. */
   waiting({ errorName, message, facts }: BarnabasError): void {
     const { maxPollIntervalMs } = this.#state.settings;
-    const what = `This stream keeps trying to join the group for about ${maxPollIntervalMs} ms (max_poll_interval_ms): ${message}`;
+    const what = `This stream keeps trying to join the group for at least ${maxPollIntervalMs} ms (max_poll_interval_ms): ${message}`;
     this.#state.send(partitionErrorMessage(undefined, new BarnabasError(errorName, what, facts)));
   }
 
