@@ -100,6 +100,8 @@ export interface CheckpointsOptions {
 interface CleanShutdown {
   readonly brokerEpoch: number;
   readonly syncedLogs: Set<string>;
+  /** The logs that had not been opened since an earlier crash. */
+  readonly crashedLogs: ReadonlySet<string>;
 }
 
 export const CHECKPOINTS = 'checkpoints';
@@ -199,6 +201,11 @@ export class Checkpoints {
   /** The logs with a relaxed flush policy that the last clean shutdown synced, and that have not been opened since. */
   get syncedLogs(): Set<string> {
     return this.cleanShutdown.syncedLogs;
+  }
+
+  /** False after a crash, when the log's checkpoint may be some seconds older than its end, and until it is opened. */
+  wasClosedCleanly(dataId: string): boolean {
+    return this.cleanShutdownEpoch !== -1 && !this.cleanShutdown.crashedLogs.has(dataId);
   }
 
   async readLog(log: LogId): Promise<LogCheckpoint> {
@@ -363,8 +370,13 @@ export class Checkpoints {
   }
 
   /** Records a clean shutdown. Everything must be on disk, and nothing may be written afterwards. */
-  async recordCleanShutdown(brokerEpoch: number, syncedLogs: readonly string[]): Promise<void> {
-    const value = Buffer.from(JSON.stringify({ brokerEpoch, syncedLogs }));
+  async recordCleanShutdown(
+    brokerEpoch: number,
+    syncedLogs: readonly string[],
+    opened: ReadonlySet<string>,
+  ): Promise<void> {
+    const crashedLogs = (await this.#allLogIds()).filter((id) => !opened.has(id) && !this.wasClosedCleanly(id));
+    const value = Buffer.from(JSON.stringify({ brokerEpoch, syncedLogs, crashedLogs }));
     await this.database.write([{ type: 'put', key: CLEAN_SHUTDOWN_KEY, value }], { sync: true });
   }
 
@@ -372,12 +384,16 @@ export class Checkpoints {
     return this.database.close();
   }
 
-  async #doubtAllLogs(): Promise<void> {
-    const doubted = await this.database.readGroup('doubt');
+  async #allLogIds(): Promise<readonly string[]> {
     // A young log has no checkpoint yet.
     const stored = (await this.listDirectory()).flatMap((name) => parseDirectoryName(name) ?? []);
     const live = stored.filter(({ isDeleted }) => !isDeleted).map(partitionDataId);
-    const ids = [...new Set([...(await this.readLogIds()), ...live])].filter((id) => doubted.get(id) !== 'journal');
+    return [...new Set([...(await this.readLogIds()), ...live])];
+  }
+
+  async #doubtAllLogs(): Promise<void> {
+    const doubted = await this.database.readGroup('doubt');
+    const ids = (await this.#allLogIds()).filter((id) => doubted.get(id) !== 'journal');
     await this.database.write(
       ids.map((id) => changeOf(Buffer.from(`doubt/${id}`), 'disk' satisfies Doubt)),
       { sync: true },
@@ -401,18 +417,19 @@ async function forgetTruncations(store: KeyValueStore): Promise<void> {
 
 /** Reads and deletes the clean shutdown marker, so that a later crash is detected as one. */
 async function takeCleanShutdown(store: KeyValueStore, mayBeOutdated: boolean): Promise<CleanShutdown> {
-  const unclean = { brokerEpoch: -1, syncedLogs: new Set<string>() };
+  const unclean = { brokerEpoch: -1, syncedLogs: new Set<string>(), crashedLogs: new Set<string>() };
   const value = await store.get(CLEAN_SHUTDOWN_KEY);
   if (value === undefined) return unclean;
   await store.write([changeOf(CLEAN_SHUTDOWN_KEY, undefined)], { sync: true });
   if (mayBeOutdated) return unclean;
   try {
-    const { brokerEpoch, syncedLogs } = JSON.parse(value.toString()) as {
+    const { brokerEpoch, syncedLogs, crashedLogs } = JSON.parse(value.toString()) as {
       brokerEpoch?: unknown;
       syncedLogs?: string[];
+      crashedLogs?: string[];
     };
     if (typeof brokerEpoch !== 'number' || !Number.isSafeInteger(brokerEpoch)) return unclean;
-    return { brokerEpoch, syncedLogs: new Set(syncedLogs) };
+    return { brokerEpoch, syncedLogs: new Set(syncedLogs), crashedLogs: new Set(crashedLogs) };
   } catch {
     return unclean;
   }

@@ -321,7 +321,8 @@ export class StoredLogManager {
     for (const log of logs) this.#forget(log);
     if (failed === undefined && !this.#hasFailed && cleanShutdownEpoch !== undefined) {
       const relaxed = logs.filter(({ config }) => config.flushMessages !== 1).map(partitionDataId);
-      await this.checkpoints.recordCleanShutdown(cleanShutdownEpoch, [...this.checkpoints.syncedLogs, ...relaxed]);
+      const synced = [...this.checkpoints.syncedLogs, ...relaxed];
+      await this.checkpoints.recordCleanShutdown(cleanShutdownEpoch, synced, this.#opener.opened);
     }
     await this.checkpoints.close();
     if (failed !== undefined) throw failed.reason;

@@ -62,6 +62,10 @@ export class LogOpener {
 
   constructor(private readonly directory: DirectoryStorage) {}
 
+  get opened(): ReadonlySet<string> {
+    return this.#opened;
+  }
+
   /** Throws KAFKA_STORAGE_ERROR, and closes the storage, if the log is damaged or the disk fails. */
   async open(opening: Opening): Promise<StoredPartitionLog> {
     const { partition, options, storage } = opening;
@@ -148,7 +152,8 @@ export class LogOpener {
     const { partition, config, options, storage, environment } = opening;
     const turn = (this.#loads ??= new TurnGate(environment.timers)).enter();
     if (turn !== undefined) await turn;
-    const { syncedLogs, cleanShutdownEpoch } = this.directory.checkpoints;
+    const { checkpoints } = this.directory;
+    const dataId = partitionDataId(partition);
     const startedMs = environment.clock.monotonic();
     const found = resumed ?? (await readDatabase(opening, expected));
     const [{ state }, { highWatermark, doubt }] = [found, expected];
@@ -161,16 +166,16 @@ export class LogOpener {
       highWatermark,
       sealedOffset: sealedOffsetOf(expected.state),
       doubt,
-      isSynced: config.flushMessages === 1 || syncedLogs.has(partitionDataId(partition)),
+      isSynced: config.flushMessages === 1 || checkpoints.syncedLogs.has(dataId),
       leaderEpoch: options.leaderEpoch ?? Infinity,
       isLossAccepted: options.acceptLoss === true,
     };
     const outcome = decideRecovery(facts);
     if (outcome !== 'torn-tail' && outcome !== 'resumed' && outcome !== 'intact') {
-      if (outcome === 'journal-lost') this.#incomplete.add(partitionDataId(partition));
+      if (outcome === 'journal-lost') this.#incomplete.add(dataId);
       if (outcome === 'journal-lost' || outcome === 'files-missing') await lowerCheckpoint(opening, expected, state);
-      // The broker may be restarted cleanly before the loss is accepted, which would hide that the end is unknown.
-      const isEndUnknown = (outcome === 'damaged-end' || outcome === 'files-missing') && cleanShutdownEpoch === -1;
+      const isEndUnknown =
+        (outcome === 'damaged-end' || outcome === 'files-missing') && !checkpoints.wasClosedCleanly(dataId);
       if (isEndUnknown && (doubt === undefined || doubt === 'gap')) await storage.checkpoint({ doubt: 'end' });
       throw offlineError(partition, outcome, facts, found);
     }
@@ -195,8 +200,8 @@ export class LogOpener {
       await log.abandon();
       throw error;
     }
-    this.#opened.add(partitionDataId(partition));
-    syncedLogs.delete(partitionDataId(partition));
+    this.#opened.add(dataId);
+    checkpoints.syncedLogs.delete(dataId);
     const isFromCheckpoint = outcome === 'resumed' && expected.state !== undefined;
     environment.logger.debug(
       isFromCheckpoint ? 'Resumed a partition log from its checkpoint' : 'Opened a partition log',
@@ -218,7 +223,8 @@ export class LogOpener {
     let expected = await this.#expected(partition);
     // Recovery has reported only the first damage, and there may be more at the end.
     const beforeLosingEnd = async (): Promise<void> => {
-      const isAfterCrash = checkpoints.cleanShutdownEpoch === -1 && !this.#opened.has(partitionDataId(partition));
+      const dataId = partitionDataId(partition);
+      const isAfterCrash = !checkpoints.wasClosedCleanly(dataId) && !this.#opened.has(dataId);
       if (!isAfterCrash || (expected.doubt !== undefined && expected.doubt !== 'gap')) return;
       await checkpoints.update(partition, { doubt: 'end' });
       expected = { ...expected, doubt: 'end' };

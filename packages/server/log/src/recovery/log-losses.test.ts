@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { levelStoreFactory } from '@barnabas/store';
 import { DEFAULT_LOG_CONFIG } from '../index.js';
+import { decodeKey } from '../format/keys.js';
 import { OFFSETS_PER_EPOCH, SKIPPED_OFFSETS } from './log-losses.js';
 import { DIRECTORY, ORDERS, ORDERS_LOCATION, permitFor, readAll, TOPIC_ID, World } from '../test-support.js';
 
@@ -108,6 +109,54 @@ describe('a log that ends below its high watermark', () => {
     (await world.manager()).removeCopiesOf(TOPIC_ID);
     await new Promise(setImmediate);
     expect(copies()).toEqual([]);
+  });
+});
+
+describe('a log that loses its end some time after a crash', () => {
+  async function written(): Promise<World> {
+    const world = new World();
+    const log = await world.open({ flushMessages: 1 });
+    for (const value of ['a', 'b', 'c', 'd']) await world.append(log, [value.repeat(40)]).stable;
+    await log.flush();
+    return world;
+  }
+
+  function damage(world: World, damagedOffset: number): void {
+    const disk = world.memory.disk(ORDERS_LOCATION);
+    for (const { key } of disk?.written.range({ chunkBytes: 1e6 }) ?? []) {
+      const { offset, kind } = decodeKey(key) ?? {};
+      if (offset === damagedOffset && kind !== 'segmentEnd') disk?.corrupt(key, (value) => value.fill(0, 70));
+    }
+  }
+
+  test.each([
+    [0, true],
+    [1, true],
+    [2, true],
+    [2, false],
+  ])('skips offsets after a crash and %d clean restarts (opening was tried: %s)', async (restarts, isTried) => {
+    const world = await written();
+    world.crash();
+    damage(world, 1);
+    for (let epoch = 0; epoch < restarts; epoch++) {
+      if (isTried) await expect(world.open({ flushMessages: 1 })).rejects.toMatchObject({ facts: { corrupt: true } });
+      else await world.manager();
+      await world.stop(epoch);
+    }
+    damage(world, 3);
+    expect((await accept(world)).logEndOffset).toBeGreaterThanOrEqual(SKIPPED_OFFSETS);
+  });
+
+  test('skips no offsets if it was opened and closed cleanly since the crash', async () => {
+    const world = await written();
+    world.crash();
+    await world.manager();
+    await world.stop(1);
+    (await world.open({ flushMessages: 1 })).noteHighWatermark(4);
+    await world.stop(2);
+    await world.memory.destroy(ORDERS_LOCATION);
+    await expect(world.open()).rejects.toMatchObject({ facts: { lostTo: 4 } });
+    expect((await accept(world)).logEndOffset).toBe(4);
   });
 });
 
