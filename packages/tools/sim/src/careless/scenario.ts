@@ -22,6 +22,8 @@ import { CarelessWriter } from './writer.js';
 
 /** The final writes and reads can uncover more damage, which is then repaired in turn. */
 const MAX_REPAIRS = 10;
+/** While a replica waits for another broker's copy of a damaged batch, reads of that batch fail at once. */
+const REPAIR_BACKOFF_MS = 2_000;
 
 const BUGS = [...CARELESS_BUGS, ...FEATURE_BUGS];
 
@@ -94,6 +96,14 @@ class CarelessRun implements ScenarioRun {
       const isDisturbed =
         failure instanceof BarnabasError || (failure instanceof Violation && sim.image?.topics !== image?.topics);
       if (!isDisturbed || attempt === MAX_REPAIRS) throw failure;
+      if (failure instanceof BarnabasError && failure.errorName === 'OFFSET_NOT_AVAILABLE') {
+        const retryAtMs = sim.scheduler.elapsedMs + REPAIR_BACKOFF_MS;
+        await events.until(
+          'the backoff ends',
+          () => sim.scheduler.elapsedMs >= retryAtMs,
+          () => failure.message,
+        );
+      }
     }
   }
 
