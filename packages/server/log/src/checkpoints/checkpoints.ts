@@ -100,8 +100,8 @@ export interface CheckpointsOptions {
 interface CleanShutdown {
   readonly brokerEpoch: number;
   readonly syncedLogs: Set<string>;
-  /** The logs that had not been opened since an earlier crash. */
-  readonly crashedLogs: ReadonlySet<string>;
+  /** See `Checkpoints.isCrashed`. */
+  readonly crashedLogs: Set<string>;
 }
 
 export const CHECKPOINTS = 'checkpoints';
@@ -124,6 +124,8 @@ export class Checkpoints {
   readonly #written = new Map<string, Checkpoint>();
   /** Older offsets must never overwrite newer ones. */
   readonly #offsetWrites = new ConcurrencyLimit(1);
+  /** `isCrashed` of the logs that were opened or moved here since startup. */
+  readonly #crashed = new Map<string, boolean>();
 
   private constructor(
     private readonly database: CheckpointDatabase,
@@ -203,9 +205,14 @@ export class Checkpoints {
     return this.cleanShutdown.syncedLogs;
   }
 
-  /** False after a crash, when the log's checkpoint may be some seconds older than its end, and until it is opened. */
-  wasClosedCleanly(dataId: string): boolean {
-    return this.cleanShutdownEpoch !== -1 && !this.cleanShutdown.crashedLogs.has(dataId);
+  /** Whether the log has not been opened since a crash, so that its checkpoint may be some seconds older than its end. */
+  isCrashed(dataId: string): boolean {
+    return this.#crashed.get(dataId) ?? (this.cleanShutdownEpoch === -1 || this.cleanShutdown.crashedLogs.has(dataId));
+  }
+
+  noteOpened(dataId: string): void {
+    this.#crashed.set(dataId, false);
+    this.syncedLogs.delete(dataId);
   }
 
   async readLog(log: LogId): Promise<LogCheckpoint> {
@@ -351,6 +358,7 @@ export class Checkpoints {
     for (const key of LOG_GROUPS.map((group) => keyOf(group, log)))
       operations.push(changeOf(key, await from.database.get(key)));
     await this.database.write(operations, { sync: true });
+    this.#crashed.set(partitionDataId(log), from.isCrashed(partitionDataId(log)));
     await this.readLog(log);
   }
 
@@ -363,19 +371,28 @@ export class Checkpoints {
     // If a power cut brought the list back, it could name batches of a new copy of the log.
     const sync = (await this.database.get(keyOf('truncated', log))) !== undefined;
     this.#written.delete(partitionDataId(log));
+    this.#crashed.delete(partitionDataId(log));
+    this.cleanShutdown.crashedLogs.delete(partitionDataId(log));
     await this.database.write(
       LOG_GROUPS.map((group) => changeOf(keyOf(group, log), undefined)),
       { sync },
     );
   }
 
-  /** Records a clean shutdown. Everything must be on disk, and nothing may be written afterwards. */
+  /**
+   * Records a clean shutdown. Everything must be on disk, and nothing may be written afterwards. The files of
+   * `unchangedLogs` were found as their checkpoints describe them, so the last crash has not affected them.
+   */
   async recordCleanShutdown(
     brokerEpoch: number,
     syncedLogs: readonly string[],
-    opened: ReadonlySet<string>,
+    unchangedLogs: ReadonlySet<string>,
   ): Promise<void> {
-    const crashedLogs = (await this.#allLogIds()).filter((id) => !opened.has(id) && !this.wasClosedCleanly(id));
+    const atStartup =
+      this.cleanShutdownEpoch === -1
+        ? (await this.#allLogIds()).filter((id) => !unchangedLogs.has(id))
+        : this.cleanShutdown.crashedLogs;
+    const crashedLogs = [...new Set([...atStartup, ...this.#crashed.keys()])].filter((id) => this.isCrashed(id));
     const value = Buffer.from(JSON.stringify({ brokerEpoch, syncedLogs, crashedLogs }));
     await this.database.write([{ type: 'put', key: CLEAN_SHUTDOWN_KEY, value }], { sync: true });
   }

@@ -8,6 +8,7 @@ import type { Disk } from '@barnabas/store';
 import { until } from '../../../../../test/support/until.js';
 import { DEFAULT_LOG_CONFIG, openLogDisks } from '../index.js';
 import type { LogManager, PartitionLog } from '../index.js';
+import { SKIPPED_OFFSETS } from '../recovery/log-losses.js';
 import { batchOf, permitFor, readAll, TOPIC_ID } from '../test-support.js';
 
 const LOG = { topic: 'orders', topicId: TOPIC_ID, partition: 0 };
@@ -89,6 +90,29 @@ test('a log and its checkpoint move to another directory during appends, and are
   expect(await readAll(found)).toEqual(['b', 'c', ...appended, 'end']);
   await again.close();
 });
+
+test.each([
+  [undefined, 1 + SKIPPED_OFFSETS],
+  [1, 1],
+])(
+  'a log that was moved while closed skips offsets after a loss only if it had crashed (epoch %s)',
+  async (epoch, end) => {
+    const first = await open(memory, ['/a']);
+    (await written(first, 'a')).noteHighWatermark(1);
+    await first.close({ cleanShutdownEpoch: epoch });
+    await (await open(memory, epoch === undefined ? ['/a', '/b'] : ['/a'])).close({ cleanShutdownEpoch: 2 });
+    const moving = await open(memory);
+    moving.moveLog(LOG, '/b');
+    await until(isIn(moving, '/b'));
+    await moving.close({ cleanShutdownEpoch: 3 });
+    await memory.destroy(`/b/orders-0.${TOPIC_ID}`);
+
+    const logs = await open(memory);
+    await expect(logs.openLog(LOG, DEFAULT_LOG_CONFIG)).rejects.toMatchObject({ facts: { lostTo: 1 } });
+    expect((await logs.openLog(LOG, DEFAULT_LOG_CONFIG, { acceptLoss: true, leaderEpoch: 1 })).logEndOffset).toBe(end);
+    await logs.close();
+  },
+);
 
 test('moves a closed log, and creates a future log directly in its target directory', async () => {
   const logs = await open(memory);

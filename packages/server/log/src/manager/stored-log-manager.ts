@@ -322,7 +322,7 @@ export class StoredLogManager {
     if (failed === undefined && !this.#hasFailed && cleanShutdownEpoch !== undefined) {
       const relaxed = logs.filter(({ config }) => config.flushMessages !== 1).map(partitionDataId);
       const synced = [...this.checkpoints.syncedLogs, ...relaxed];
-      await this.checkpoints.recordCleanShutdown(cleanShutdownEpoch, synced, this.#opener.opened);
+      await this.checkpoints.recordCleanShutdown(cleanShutdownEpoch, synced, this.#opener.unchangedLogs);
     }
     await this.checkpoints.close();
     if (failed !== undefined) throw failed.reason;

@@ -55,21 +55,18 @@ export class LogOpener {
   readonly #resumes = new ConcurrencyLimit(MAX_CONCURRENT_RESUMES);
   /** The logs whose latest outcome is 'journal-lost'. */
   readonly #incomplete = new Set<string>();
-  /** The logs that this process has opened, so that the last crash no longer affects them. */
-  readonly #opened = new Set<string>();
+  /** The logs that cannot have lost files, and that this process has not tried to open. */
+  readonly unchangedLogs = new Set<string>();
   /** An empty log loads without I/O, so thousands that have queued up would otherwise load in one turn. */
   #loads: TurnGate | undefined;
 
   constructor(private readonly directory: DirectoryStorage) {}
 
-  get opened(): ReadonlySet<string> {
-    return this.#opened;
-  }
-
   /** Throws KAFKA_STORAGE_ERROR, and closes the storage, if the log is damaged or the disk fails. */
   async open(opening: Opening): Promise<StoredPartitionLog> {
     const { partition, options, storage } = opening;
     this.#incomplete.delete(partitionDataId(partition));
+    this.unchangedLogs.delete(partitionDataId(partition));
     try {
       if (options.acceptLoss === true) await this.#recoveries.run(() => this.#repair(opening));
       const [expected, resumed] = await this.#resumes.run(async () => {
@@ -104,6 +101,12 @@ export class LogOpener {
 
   /** See `LogManager.mayHaveLostFiles`. Reads only the checkpoint and the attributes of the files. */
   async mayHaveLostFiles(log: TopicPartition): Promise<boolean> {
+    const mayDiffer = await this.#mayDifferFromCheckpoint(log);
+    if (!mayDiffer) this.unchangedLogs.add(partitionDataId(log));
+    return mayDiffer;
+  }
+
+  async #mayDifferFromCheckpoint(log: TopicPartition): Promise<boolean> {
     const { journal, options } = this.directory;
     const { doubt, state, highWatermark } = await this.#expected(log);
     if (doubt !== undefined) return true;
@@ -174,8 +177,8 @@ export class LogOpener {
     if (outcome !== 'torn-tail' && outcome !== 'resumed' && outcome !== 'intact') {
       if (outcome === 'journal-lost') this.#incomplete.add(dataId);
       if (outcome === 'journal-lost' || outcome === 'files-missing') await lowerCheckpoint(opening, expected, state);
-      const isEndUnknown =
-        (outcome === 'damaged-end' || outcome === 'files-missing') && !checkpoints.wasClosedCleanly(dataId);
+      const isAfterCrash = checkpoints.cleanShutdownEpoch === -1 || checkpoints.isCrashed(dataId);
+      const isEndUnknown = (outcome === 'damaged-end' || outcome === 'files-missing') && isAfterCrash;
       if (isEndUnknown && (doubt === undefined || doubt === 'gap')) await storage.checkpoint({ doubt: 'end' });
       throw offlineError(partition, outcome, facts, found);
     }
@@ -200,8 +203,7 @@ export class LogOpener {
       await log.abandon();
       throw error;
     }
-    this.#opened.add(dataId);
-    checkpoints.syncedLogs.delete(dataId);
+    checkpoints.noteOpened(dataId);
     const isFromCheckpoint = outcome === 'resumed' && expected.state !== undefined;
     environment.logger.debug(
       isFromCheckpoint ? 'Resumed a partition log from its checkpoint' : 'Opened a partition log',
@@ -223,8 +225,7 @@ export class LogOpener {
     let expected = await this.#expected(partition);
     // Recovery has reported only the first damage, and there may be more at the end.
     const beforeLosingEnd = async (): Promise<void> => {
-      const dataId = partitionDataId(partition);
-      const isAfterCrash = !checkpoints.wasClosedCleanly(dataId) && !this.#opened.has(dataId);
+      const isAfterCrash = checkpoints.isCrashed(partitionDataId(partition));
       if (!isAfterCrash || (expected.doubt !== undefined && expected.doubt !== 'gap')) return;
       await checkpoints.update(partition, { doubt: 'end' });
       expected = { ...expected, doubt: 'end' };

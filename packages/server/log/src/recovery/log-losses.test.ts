@@ -147,6 +147,25 @@ describe('a log that loses its end some time after a crash', () => {
     expect((await accept(world)).logEndOffset).toBeGreaterThanOrEqual(SKIPPED_OFFSETS);
   });
 
+  test.each([
+    [true, 4],
+    [false, 4 + SKIPPED_OFFSETS],
+  ])('skips offsets unless it was idle and found unchanged after the crash (checked: %s)', async (isChecked, end) => {
+    const world = new World();
+    const log = await world.open();
+    await world.append(log, ['a', 'b', 'c', 'd']).stable;
+    log.noteHighWatermark(4);
+    await world.stop(1);
+    await world.manager();
+    world.crash();
+    const manager = await world.manager();
+    if (isChecked) expect(await manager.mayHaveLostFiles(ORDERS)).toBe(false);
+    await world.stop(2);
+    await world.memory.destroy(ORDERS_LOCATION);
+    await expect(world.open()).rejects.toMatchObject({ facts: { lostTo: 4 } });
+    expect((await accept(world)).logEndOffset).toBe(end);
+  });
+
   test('skips no offsets if it was opened and closed cleanly since the crash', async () => {
     const world = await written();
     world.crash();

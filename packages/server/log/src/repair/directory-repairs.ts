@@ -139,7 +139,8 @@ export class DirectoryRepairs implements RepairableDisk {
   async #outlineAtShutdown(log: LogId): Promise<LogOutline | undefined> {
     const { checkpoints } = this.files;
     const dataId = partitionDataId(log);
-    if (!checkpoints.wasClosedCleanly(dataId) || this.#used.has(dataId)) return undefined;
+    if (checkpoints.cleanShutdownEpoch === -1 || checkpoints.isCrashed(dataId) || this.#used.has(dataId))
+      return undefined;
     const state = decodeStateCheckpoint((await checkpoints.readLog(log)).state)?.state;
     // Closing a log ends its active segment.
     if (state === undefined || state.active.endOffset > state.active.baseOffset) return undefined;
