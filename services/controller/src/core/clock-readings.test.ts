@@ -123,6 +123,15 @@ test('of two machines that never agreed, the later one suspends deletion, also w
   expect(expiryErrors()[0]).toBe('off');
 });
 
+test('brokers on one machine have one vote, even in different racks', () => {
+  const wrong = { 1: MONTH_MS, 2: MONTH_MS, 9: MONTH_MS };
+  const { brokers, heartbeats, expiryErrors } = cluster([1, 2, 3], 9, wrong, (id) => (id === 3 ? 'right' : 'wrong'));
+  for (const broker of brokers) broker.rack = `rack-${broker.id}`;
+  heartbeats();
+  heartbeats();
+  expect(expiryErrors()).toEqual(['off', 'off', 0]);
+});
+
 test('deletion continues without a controller', () => {
   const { time, heartbeats, expiryErrors } = cluster([1, 2], 9);
   heartbeats();

@@ -94,7 +94,7 @@ export class ClockReadings {
   ): internal.OtherClocks {
     const registered = this.#relevantTo(asker, brokers, controller, monotonicMs);
     const all = this.#readingsOf(registered, controller, monotonicMs);
-    const isElsewhere = (place: BrokerPlace): boolean => machineOf(place) !== machineOf(asker);
+    const isElsewhere = (place: BrokerPlace): boolean => hostOf(place) !== hostOf(asker);
     const ownMs = all.find(({ nodeId }) => nodeId === asker.id)?.timeMs ?? controller.timeMs;
 
     const silent = registered.filter(({ id }) => !this.#reports.has(id));
@@ -105,12 +105,12 @@ export class ClockReadings {
     const isContested = yetToStart > 0 || all.some(({ timeMs }) => timeMs < ownMs - MAX_CLOCK_SKEW_MS);
     const mayCountIfShared = ({ timeMs }: internal.ClockReading): boolean => !isContested || !agree(timeMs, ownMs);
     const byMachine = new Map<string, BrokerReading[]>();
-    for (const one of all) addTo(byMachine, machineOf(one.place), one);
+    for (const one of all) addTo(byMachine, hostOf(one.place), one);
     const readings = [...byMachine].flatMap(([machine, group]) => {
       const name = group[0]?.place.machine ?? '';
       if (name !== '' && !isOneClock(name === this.#machine ? [...group, controller] : group))
         this.#ambiguousNames.add(name);
-      if (machine !== machineOf(asker)) return isOneClock(group) || isContested ? distinctClocks(group) : group;
+      if (machine !== hostOf(asker)) return isOneClock(group) || isContested ? distinctClocks(group) : group;
       if (!this.#ambiguousNames.has(name)) return [];
       return group.filter((one) => one.nodeId !== asker.id && mayCountIfShared(one));
     });
@@ -137,7 +137,7 @@ export class ClockReadings {
       this.#sample = this.#sampleOf(registered, controller, monotonicMs);
       if (this.#sample === undefined) return registered;
     }
-    const all = [...this.#sample.brokers, ...(this.#sample.omitted.get(machineOf(asker)) ?? [])];
+    const all = [...this.#sample.brokers, ...(this.#sample.omitted.get(hostOf(asker)) ?? [])];
     return all.some(({ id }) => id === asker.id) ? all : [...all, { ...asker, fenced: true }];
   }
 
@@ -154,10 +154,10 @@ export class ClockReadings {
     /** The machines that are always included: those with an unusual clock, and those that may be the controller's. */
     const special = new Set<string>();
     for (const { broker, reading } of readings) {
-      addTo(byMachine, machineOf(broker), broker);
+      addTo(byMachine, hostOf(broker), broker);
       const isBeside =
         broker.id === controller.nodeId || (this.#machine !== undefined && broker.machine === this.#machine);
-      if (isBeside || !isOrdinary(reading.timeMs, reading.hasJumped, medianMs)) special.add(machineOf(broker));
+      if (isBeside || !isOrdinary(reading.timeMs, reading.hasJumped, medianMs)) special.add(hostOf(broker));
     }
     const brokers = [...silent, ...[...special].flatMap((machine) => byMachine.get(machine) ?? [])];
     const ordinary = [...byMachine].filter(([machine]) => !special.has(machine));
@@ -184,7 +184,7 @@ export class ClockReadings {
     const isSteady = ({ nodeId, timeMs }: BrokerReading): boolean =>
       agree(timeMs, (this.#reports.get(nodeId)?.originMs ?? NaN) + monotonicMs);
     const steady = all.filter(isSteady).map(({ place }) => place);
-    const countMachines = (places: readonly BrokerPlace[]): number => new Set(places.map(machineOf)).size;
+    const countMachines = (places: readonly BrokerPlace[]): number => new Set(places.map(hostOf)).size;
     // One name may stand for several machines, so the brokers are counted too.
     if (2 * steady.length <= registered.length || 2 * countMachines(steady) <= countMachines(registered)) return all;
     return all.map((one) => ({ ...one, hasJumped: !isSteady(one) }));
@@ -216,6 +216,9 @@ export class ClockReadings {
     return { ...controller, hasJumped: !agree(controller.timeMs, this.#originMs + monotonicMs) };
   }
 }
+
+/** Ignores racks: brokers on one host share its clock, even if they are configured with different racks. */
+const hostOf = (place: BrokerPlace): string => machineOf({ ...place, rack: '' });
 
 const agree = (oneMs: number, otherMs: number): boolean => Math.abs(oneMs - otherMs) <= MAX_CLOCK_SKEW_MS;
 
