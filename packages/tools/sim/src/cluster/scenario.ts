@@ -151,17 +151,18 @@ export class ClusterRun implements ScenarioRun {
   protected async audit(events: Events): Promise<void> {
     const { sim } = this;
     for (;;) {
+      // Self-healing may have started a move at any time.
+      await events.until(
+        'all replicas are complete',
+        () => sim.unmetConditions().length === 0,
+        () => sim.unmetConditions().join('; '),
+      );
       const failure = await events.of('every log can be read', audit(sim), () => false);
       if (failure === undefined) return;
       const isCorruption =
         failure instanceof BarnabasError && failure.facts?.['corrupt'] === true && sim.truth.isAnyCorrupt();
       if (!isCorruption) throw failure;
       sim.counters.count('corruption found by the audit');
-      await events.until(
-        'corrupted replicas are rebuilt',
-        () => sim.unmetConditions().length === 0,
-        () => sim.unmetConditions().join('; '),
-      );
     }
   }
 
