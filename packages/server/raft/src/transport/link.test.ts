@@ -77,6 +77,16 @@ describe('Link', () => {
     expect(stream.written).toHaveLength(1);
   });
 
+  it('a Raft peer link sends the first message after an idle period', () => {
+    const { link, time } = setUp();
+    const stream = new FakeStream();
+    link.attach(stream);
+    link.send(message);
+    time.advance(60_000);
+    link.send(message);
+    expect([stream.written.length, stream.cancelled]).toEqual([2, false]);
+  });
+
   it('a Raft peer link cancels a stream that stops receiving responses', () => {
     const { link, time } = setUp();
     const stream = new FakeStream();

@@ -32,6 +32,7 @@ export class Link {
   readonly #streams: LinkStream[] = [];
   /** The time of the first send on the newest stream since the last message was received. */
   #awaitingResponseSince: number | undefined;
+  #sentAt = -Infinity;
 
   constructor(
     readonly self: ReplicaId,
@@ -64,6 +65,9 @@ export class Link {
     const stream = this.#streams.at(-1);
     if (stream === undefined || stream.bufferedBytes > MAX_BUFFERED_BYTES) return;
     const now = this.clock.monotonic();
+    // Two followers exchange nothing between elections, and the last message of an election needs no response.
+    if (now - this.#sentAt > MAX_SILENCE_MS) this.#awaitingResponseSince = undefined;
+    this.#sentAt = now;
     this.#awaitingResponseSince ??= now;
     if (now - this.#awaitingResponseSince > MAX_SILENCE_MS) {
       // If the peer's machine has died, the connection can take minutes to detect it.
