@@ -3,8 +3,8 @@
  * vote. A candidate starts a new term, votes for itself and requests votes.
  *
  * Legal transitions:
- *   preCandidate  to candidate when a majority would vote for it; to follower when a majority would not;
- *                 to preCandidate again when the election timeout expires
+ *   preCandidate  to candidate when a majority would vote for it and its term is on disk; to follower when a majority
+ *                 would not; to preCandidate again when the election timeout expires
  *   candidate     to leader when a majority has voted for it; to follower when a majority has rejected it;
  *                 to preCandidate when the election timeout expires
  * The voters are those of the node's latest configuration, committed or not. node-state.ts decides who may campaign.
@@ -35,7 +35,7 @@ export class PreCandidate implements Role {
     // Voters that still trusted the old leader did not respond, but their timeouts may have expired since. Retrying at
     // the heartbeat interval avoids waiting for a full election timeout.
     if (this.node.electionElapsed % this.node.options.heartbeatTicks === 0) this.#requestVotes();
-    return undefined;
+    return this.#result();
   }
 
   step(message: Message): Transition {
@@ -56,7 +56,8 @@ export class PreCandidate implements Role {
 
   #result(): Transition {
     const outcome = this.node.voters.outcome(this.#votes);
-    if (outcome === 'won') return 'candidate';
+    // A node with a hung disk cannot win. If it kept raising its term, its rejections would end the others' campaigns.
+    if (outcome === 'won') return this.node.persistence.isHardStatePending ? undefined : 'candidate';
     return outcome === 'lost' ? 'follower' : undefined;
   }
 }

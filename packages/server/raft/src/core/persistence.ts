@@ -55,8 +55,12 @@ export class Persistence {
   }
 
   get #isWritingOnlyEntries(): boolean {
-    if (this.#inFlight === undefined || this.snapshotPending) return false;
-    return this.#inFlight.hardState === undefined && this.#hardState === undefined;
+    return this.#inFlight !== undefined && !this.snapshotPending && !this.isHardStatePending;
+  }
+
+  /** Whether the node's term or vote has yet to be persisted. */
+  get isHardStatePending(): boolean {
+    return this.#hardState !== undefined || this.#inFlight?.hardState !== undefined;
   }
 
   hardStateChanged(hardState: HardState): void {
