@@ -55,7 +55,7 @@ export class LogOpener {
   readonly #resumes = new ConcurrencyLimit(MAX_CONCURRENT_RESUMES);
   /** The logs whose latest outcome is 'journal-lost'. */
   readonly #incomplete = new Set<string>();
-  /** The logs that cannot have lost files, and that this process has not tried to open. */
+  /** The logs that were found to end at their seal, and that this process has not tried to open. */
   readonly unchangedLogs = new Set<string>();
   /** An empty log loads without I/O, so thousands that have queued up would otherwise load in one turn. */
   #loads: TurnGate | undefined;
@@ -101,21 +101,17 @@ export class LogOpener {
 
   /** See `LogManager.mayHaveLostFiles`. Reads only the checkpoint and the attributes of the files. */
   async mayHaveLostFiles(log: TopicPartition): Promise<boolean> {
-    const mayDiffer = await this.#mayDifferFromCheckpoint(log);
-    if (!mayDiffer) this.unchangedLogs.add(partitionDataId(log));
-    return mayDiffer;
-  }
-
-  async #mayDifferFromCheckpoint(log: TopicPartition): Promise<boolean> {
     const { journal, options } = this.directory;
     const { doubt, state, highWatermark } = await this.#expected(log);
     if (doubt !== undefined) return true;
     const location = this.directory.locationOf(log);
     const fingerprint = (await (options.factory ?? levelStoreFactory).fingerprintOf(location)) ?? '';
+    const isInJournal = journal.pendingKeyBounds(location).length > 0;
+    if (fingerprint === state?.seal.fingerprint && !isInJournal) this.unchangedLogs.add(partitionDataId(log));
     if (state !== undefined) return fingerprint !== state.seal.fingerprint;
     // Where no log is sealed, this would open all of them at every startup.
     if (fingerprint !== '') return journal.maySeal;
-    return highWatermark > 0 && journal.pendingKeyBounds(location).length === 0;
+    return highWatermark > 0 && !isInJournal;
   }
 
   /** Moves the journal's records of a log that is not open to its files. Returns its state, or undefined if it cannot. */

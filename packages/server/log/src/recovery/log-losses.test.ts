@@ -148,10 +148,11 @@ describe('a log that loses its end some time after a crash', () => {
   });
 
   test.each([
-    [true, 4],
-    [false, 4 + SKIPPED_OFFSETS],
-  ])('skips offsets unless it was idle and found unchanged after the crash (checked: %s)', async (isChecked, end) => {
-    const world = new World();
+    [1 << 20, true, 4],
+    [1 << 20, false, 4 + SKIPPED_OFFSETS],
+    [0, true, 4 + SKIPPED_OFFSETS],
+  ])('skips offsets unless its seal matched (journal: %d bytes, checked: %s)', async (journalBytes, isChecked, end) => {
+    const world = new World({ limits: { journalBytes } });
     const log = await world.open();
     await world.append(log, ['a', 'b', 'c', 'd']).stable;
     log.noteHighWatermark(4);
