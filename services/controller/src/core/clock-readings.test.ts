@@ -132,6 +132,14 @@ test('brokers on one machine have one vote, even in different racks', () => {
   expect(expiryErrors()).toEqual(['off', 'off', 0]);
 });
 
+test('a machine that starts first waits for one with the same name in another rack', () => {
+  const wrong = { 1: MONTH_MS, 2: MONTH_MS, 9: MONTH_MS };
+  const { brokers, heartbeats, expiryErrors } = cluster([1, 2, 3], 9, wrong, () => 'localhost');
+  for (const broker of brokers) Object.assign(broker, { fenced: true, rack: broker.id === 3 ? 'b' : 'a' });
+  heartbeats([1, 2]);
+  expect(expiryErrors()).toEqual(['off', 'off', 'off']);
+});
+
 test('deletion continues without a controller', () => {
   const { time, heartbeats, expiryErrors } = cluster([1, 2], 9);
   heartbeats();

@@ -11,7 +11,7 @@
  *   CKR4  an outvoted clock regains its vote only if the controller and all registered brokers agree, and most brokers'
  *         clocks have not moved
  */
-import { MAX_CLOCK_SKEW_MS, machineOf } from '@barnabas/common';
+import { hostOf, MAX_CLOCK_SKEW_MS, machineOf } from '@barnabas/common';
 import type { BrokerPlace } from '@barnabas/common';
 import type { internal } from '@barnabas/protocol';
 
@@ -100,7 +100,8 @@ export class ClockReadings {
     const silent = registered.filter(({ id }) => !this.#reports.has(id));
     const isStartup = monotonicMs - (this.#firstAtMs ?? monotonicMs) < STARTUP_WAIT_MS;
     const isFirst = isStartup && !registered.some((broker) => isElsewhere(broker) && this.#reports.has(broker.id));
-    const yetToStart = isFirst ? silent.filter((broker) => broker.fenced && isElsewhere(broker)).length : 0;
+    const mayBeElsewhere = (place: BrokerPlace): boolean => machineOf(place) !== machineOf(asker);
+    const yetToStart = isFirst ? silent.filter((broker) => broker.fenced && mayBeElsewhere(broker)).length : 0;
 
     const isContested = yetToStart > 0 || all.some(({ timeMs }) => timeMs < ownMs - MAX_CLOCK_SKEW_MS);
     const mayCountIfShared = ({ timeMs }: internal.ClockReading): boolean => !isContested || !agree(timeMs, ownMs);
@@ -216,9 +217,6 @@ export class ClockReadings {
     return { ...controller, hasJumped: !agree(controller.timeMs, this.#originMs + monotonicMs) };
   }
 }
-
-/** Ignores racks: brokers on one host share its clock, even if they are configured with different racks. */
-const hostOf = (place: BrokerPlace): string => machineOf({ ...place, rack: '' });
 
 const agree = (oneMs: number, otherMs: number): boolean => Math.abs(oneMs - otherMs) <= MAX_CLOCK_SKEW_MS;
 

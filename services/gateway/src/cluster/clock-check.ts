@@ -2,7 +2,7 @@
  * Compares a gateway's clock with the time of two brokers, which is enough to outvote it. A gateway sets the timestamps
  * of thin clients' records, and records with timestamps from the past expire early.
  */
-import { machineOf } from '@barnabas/common';
+import { hostOf } from '@barnabas/common';
 import type { BrokerPlace, ClusterClock, Timer, Timers } from '@barnabas/common';
 
 export interface ClockCheckOptions {
@@ -60,6 +60,6 @@ export class ClockCheck {
 /** The ids of two brokers, on different machines if there are any. */
 function chooseTwo([first, ...others]: readonly BrokerPlace[]): readonly number[] {
   if (first === undefined) return [];
-  const second = others.find((other) => machineOf(other) !== machineOf(first)) ?? others[0];
+  const second = others.find((other) => hostOf(other) !== hostOf(first)) ?? others[0];
   return second === undefined ? [first.id] : [first.id, second.id];
 }
