@@ -68,7 +68,8 @@ test('every kind of copy is listed, printed, reported and removed', async () => 
   const running = await startTestNode({
     dataDir,
     logger,
-    config: { 'encryption.keys.location': path.join(root, 'keys') },
+    // By default, the files of a deleted log remain for a minute if the broker has opened it.
+    config: { 'encryption.keys.location': path.join(root, 'keys'), 'log.segment.delete.delay.ms': '0' },
   });
   node = running;
   await until(() => running.isRenewed);
