@@ -24,8 +24,9 @@ function cluster(
     const clock = new ClusterClock({ clock: { now: () => timeOf(id), monotonic: () => time.monotonic() }, logger });
     return { id, rack: '', machine: machineOf(id), fenced: false, clock };
   });
-  const heartbeats = (senders = ids): void => {
-    for (const broker of [...brokers, ...brokers].filter(({ id }) => senders.includes(id))) {
+  const heartbeats = (senders = ids, rounds = 2): void => {
+    const sending = brokers.filter(({ id }) => senders.includes(id));
+    for (const broker of Array.from({ length: rounds }, () => sending).flat()) {
       const [now, controller] = [time.monotonic(), { nodeId: controllerId, timeMs: timeOf(controllerId) }];
       const { timeMs, hasJumped } = broker.clock.reading();
       readings.recordHeartbeat(broker.id, { timeMs, hasClockJumped: hasJumped }, now);
@@ -138,6 +139,46 @@ test('a machine that starts first waits for one with the same name in another ra
   for (const broker of brokers) Object.assign(broker, { fenced: true, rack: broker.id === 3 ? 'b' : 'a' });
   heartbeats([1, 2]);
   expect(expiryErrors()).toEqual(['off', 'off', 'off']);
+});
+
+test.each([MONTH_MS, -MONTH_MS])('a machine in four racks has one vote after a jump by %d ms and restarts', (ms) => {
+  const machineOf = (id: number) => (id === 5 ? 'right' : 'wrong');
+  const { time, ahead, brokers, heartbeats, timestampErrors } = cluster([1, 2, 3, 4, 5], 9, {}, machineOf);
+  for (const broker of brokers) broker.rack = `rack-${broker.id}`;
+  heartbeats();
+  for (const id of [1, 2, 3, 4, 9]) ahead[id] = ms;
+  const clock = { now: () => time.now() + ms, monotonic: () => time.monotonic() };
+  for (const broker of brokers.slice(0, 3)) broker.clock = new ClusterClock({ clock, logger: silentLogger });
+  for (const id of [3, 2, 1, 1, 5]) {
+    time.advance(100);
+    heartbeats([id], 1);
+  }
+  expect(timestampErrors()[4]).toBe(0);
+});
+
+describe('three machines with one name', () => {
+  test.each([
+    { slow: [1], correct: [2, 3], racks: 'abc' },
+    { slow: [1, 2], correct: [3, 4, 5, 6], racks: 'aabbcc' },
+  ])("do not adopt the slow clock of the controller's machine: %j", ({ slow, correct, racks }) => {
+    const wrong = Object.fromEntries([9, ...slow].map((id) => [id, -MONTH_MS]));
+    const { time, brokers, heartbeats, timestampErrors } = cluster([...slow, ...correct], 9, wrong, () => 'localhost');
+    for (const broker of brokers) broker.rack = racks.charAt(broker.id - 1);
+    heartbeats(correct);
+    time.advance(100);
+    heartbeats();
+    expect(timestampErrors().slice(slow.length)).toEqual(correct.map(() => 0));
+  });
+
+  test('delete nothing early if the fast one has brokers in three racks', () => {
+    const wrong = { 1: MONTH_MS, 2: MONTH_MS, 3: MONTH_MS, 9: MONTH_MS };
+    const { time, brokers, heartbeats, expiryErrors } = cluster([1, 2, 3, 4, 5], 9, wrong, () => 'localhost');
+    for (const broker of brokers) broker.rack = `rack-${broker.id}`;
+    heartbeats();
+    time.advance(100);
+    heartbeats();
+    expect(expiryErrors().slice(0, 3)).toEqual(['off', 'off', 'off']);
+  });
 });
 
 test('deletion continues without a controller', () => {

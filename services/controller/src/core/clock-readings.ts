@@ -36,7 +36,14 @@ export interface ControllerClock {
 /** `timeMs` is absent for a broker of an earlier release. */
 type Report = Pick<internal.BrokerHeartbeatRequest, 'timeMs' | 'hasClockJumped'>;
 
-interface BrokerReading extends internal.ClockReading {
+/** Monotonic times. */
+interface ReportTimes {
+  readonly atMs: number;
+  /** The first report since the broker's clock last jumped. */
+  readonly sinceMs: number;
+}
+
+interface BrokerReading extends internal.ClockReading, ReportTimes {
   readonly place: BrokerPlace;
 }
 
@@ -54,7 +61,7 @@ interface Sample {
 
 export class ClockReadings {
   /** `originMs` is the time minus the monotonic time, in the broker's last report with a vote. */
-  readonly #reports = new Map<number, Report & { readonly atMs: number; readonly originMs: number }>();
+  readonly #reports = new Map<number, Report & ReportTimes & { readonly originMs: number }>();
   readonly #machine: string | undefined;
   /** Machine names whose nodes have had different clocks, and so may stand for several machines. */
   readonly #ambiguousNames = new Set<string>();
@@ -78,8 +85,11 @@ export class ClockReadings {
 
   recordHeartbeat(brokerId: number, { timeMs, hasClockJumped }: Report, monotonicMs: number): void {
     this.#firstAtMs ??= monotonicMs;
-    const originMs = hasClockJumped === true ? this.#reports.get(brokerId)?.originMs : (timeMs ?? NaN) - monotonicMs;
-    this.#reports.set(brokerId, { timeMs, hasClockJumped, atMs: monotonicMs, originMs: originMs ?? NaN });
+    const last = this.#reports.get(brokerId);
+    const originMs = hasClockJumped === true ? last?.originMs : (timeMs ?? NaN) - monotonicMs;
+    const isSteady = last !== undefined && agree((last.timeMs ?? NaN) + monotonicMs - last.atMs, timeMs ?? NaN);
+    const sinceMs = isSteady ? last.sinceMs : monotonicMs;
+    this.#reports.set(brokerId, { timeMs, hasClockJumped, atMs: monotonicMs, sinceMs, originMs: originMs ?? NaN });
     const sample = this.#sample;
     if (sample?.omittedIds.has(brokerId) === true && !isOrdinary(timeMs, hasClockJumped, sample.originMs + monotonicMs))
       this.#sample = undefined;
@@ -103,7 +113,7 @@ export class ClockReadings {
     const mayBeElsewhere = (place: BrokerPlace): boolean => machineOf(place) !== machineOf(asker);
     const yetToStart = isFirst ? silent.filter((broker) => broker.fenced && mayBeElsewhere(broker)).length : 0;
 
-    const isContested = yetToStart > 0 || all.some(({ timeMs }) => timeMs < ownMs - MAX_CLOCK_SKEW_MS);
+    const isContested = yetToStart > 0 || all.some(({ timeMs }) => isEarlier(timeMs, ownMs));
     const mayCountIfShared = ({ timeMs }: internal.ClockReading): boolean => !isContested || !agree(timeMs, ownMs);
     const byMachine = new Map<string, BrokerReading[]>();
     for (const one of all) addTo(byMachine, hostOf(one.place), one);
@@ -117,13 +127,31 @@ export class ClockReadings {
     });
     const checked = this.#checkController(controller, all, monotonicMs);
     const isCounted = all.some((one) => this.#isBesideController(one, controller));
-    const others = isCounted || !mayCountIfShared(controller) ? readings : [...readings, checked];
+    const others = isCounted || !mayCountIfShared(controller) ? [...readings] : [...readings, checked];
+    // A broker in another rack may still share the asker's clock, so it counts only up to a tie (CKR2).
+    const inOtherRacks = this.#agreeingInOtherRacks(asker, byMachine.get(hostOf(asker)) ?? [], ownMs);
+    others.push(...inOtherRacks.slice(0, votesToTie(others, ownMs)));
     // Without any other reading, even brokers with the same machine name are worth waiting for.
     const isAlone = isStartup && others.length === 0 && this.#reports.size === 1;
     return {
       readings: others.map(({ nodeId, timeMs, hasJumped }) => ({ nodeId, timeMs, ...(hasJumped && { hasJumped }) })),
       awaited: isAlone ? silent.length : silent.filter(({ fenced }) => !fenced).length + yetToStart,
     };
+  }
+
+  /**
+   * The voters in other racks that have the asker's machine name and time, and had that time before an earlier time was
+   * reported under the name. One jump of one clock cannot explain that order, so the name stands for several machines.
+   */
+  #agreeingInOtherRacks(asker: BrokerPlace, group: readonly BrokerReading[], ownMs: number): readonly BrokerReading[] {
+    const earlierAtMs = Math.max(...group.filter(({ timeMs }) => isEarlier(timeMs, ownMs)).map(({ atMs }) => atMs));
+    return group.filter(
+      (one) =>
+        one.sinceMs < earlierAtMs &&
+        hasVote(one) &&
+        agree(one.timeMs, ownMs) &&
+        machineOf(one.place) !== machineOf(asker),
+    );
   }
 
   /** All brokers, or else the sample and the asker's machine. */
@@ -196,7 +224,8 @@ export class ClockReadings {
     if (report?.timeMs === undefined) return undefined;
     const ageMs = monotonicMs - report.atMs;
     if (place.fenced && ageMs >= READING_LIFETIME_MS) return undefined;
-    return { nodeId: place.id, timeMs: Math.round(report.timeMs + ageMs), hasJumped: report.hasClockJumped, place };
+    const { atMs, sinceMs, hasClockJumped: hasJumped } = report;
+    return { nodeId: place.id, timeMs: Math.round(report.timeMs + ageMs), hasJumped, place, atMs, sinceMs };
   }
 
   #isBesideController(broker: BrokerReading, controller: internal.ClockReading): boolean {
@@ -211,7 +240,7 @@ export class ClockReadings {
     brokers: readonly BrokerReading[],
     monotonicMs: number,
   ): internal.ClockReading {
-    const voters = brokers.filter(({ hasJumped }) => hasJumped !== true);
+    const voters = brokers.filter(hasVote);
     const isConfirmed = voters.length > 0 && voters.every(({ timeMs }) => agree(timeMs, controller.timeMs));
     if (isConfirmed || this.#originMs === undefined) this.#originMs = controller.timeMs - monotonicMs;
     return { ...controller, hasJumped: !agree(controller.timeMs, this.#originMs + monotonicMs) };
@@ -219,6 +248,17 @@ export class ClockReadings {
 }
 
 const agree = (oneMs: number, otherMs: number): boolean => Math.abs(oneMs - otherMs) <= MAX_CLOCK_SKEW_MS;
+
+const isEarlier = (oneMs: number, otherMs: number): boolean => oneMs < otherMs - MAX_CLOCK_SKEW_MS;
+
+const hasVote = ({ hasJumped }: internal.ClockReading): boolean => hasJumped !== true;
+
+/** The number of further votes that a clock needs for a tie with the clocks that disagree with it. */
+function votesToTie(others: readonly internal.ClockReading[], ownMs: number): number {
+  const voters = others.filter(hasVote);
+  const against = voters.filter(({ timeMs }) => !agree(timeMs, ownMs)).length;
+  return Math.max(0, against - (voters.length - against) - 1);
+}
 
 /** All ordinary clocks are one clock. A broker of an earlier release reports no time, and so has no vote. */
 function isOrdinary(timeMs: number | undefined, hasJumped: boolean | undefined, medianMs: number): boolean {
