@@ -21,10 +21,14 @@ test("a gateway that starts with a wrong clock uses the brokers' time once two o
   expect(time.nextDeadline()).toBeUndefined();
 });
 
-test('two brokers on one machine do not outvote a gateway if there is another machine', async () => {
+test.each([
+  { machines: 'aab', racks: 'xxx' },
+  { machines: 'aab', racks: 'xyx' },
+  { machines: 'aaa', racks: 'xxy' },
+])('two brokers do not outvote a gateway if a third has another name or rack: %j', async ({ machines, racks }) => {
   const time = new VirtualTime();
   const clock = new ClusterClock({ clock: time, logger: silentLogger });
-  const brokers = () => ['wrong', 'wrong', 'right'].map((machine, id) => ({ id, rack: '', machine }));
+  const brokers = () => [...machines].map((machine, id) => ({ id, rack: racks.charAt(id), machine }));
   const timeOf = (id: number) => Promise.resolve(time.now() - (id < 2 ? 1e9 : 0));
   const check = new ClockCheck({ clock, timers: time, brokers, timeOf });
   check.start();

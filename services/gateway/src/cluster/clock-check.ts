@@ -2,7 +2,7 @@
  * Compares a gateway's clock with the time of two brokers, which is enough to outvote it. A gateway sets the timestamps
  * of thin clients' records, and records with timestamps from the past expire early.
  */
-import { hostOf } from '@barnabas/common';
+import { hostOf, machineOf } from '@barnabas/common';
 import type { BrokerPlace, ClusterClock, Timer, Timers } from '@barnabas/common';
 
 export interface ClockCheckOptions {
@@ -57,9 +57,11 @@ export class ClockCheck {
   }
 }
 
-/** The ids of two brokers, on different machines if there are any. */
+/** The ids of two brokers, with different machine names if possible, or else in different racks. */
 function chooseTwo([first, ...others]: readonly BrokerPlace[]): readonly number[] {
   if (first === undefined) return [];
-  const second = others.find((other) => hostOf(other) !== hostOf(first)) ?? others[0];
+  const differingIn = (keyOf: (place: BrokerPlace) => string): BrokerPlace | undefined =>
+    others.find((other) => keyOf(other) !== keyOf(first));
+  const second = differingIn(hostOf) ?? differingIn(machineOf) ?? others[0];
   return second === undefined ? [first.id] : [first.id, second.id];
 }
