@@ -92,7 +92,9 @@ spec:
                         0.
                       x-kubernetes-int-or-string: true
                     file.delete.delay.ms:
-                      description: Delay in milliseconds before the files of a deleted topic are removed. Must be a whole number, at least 0.
+                      description: Delay in milliseconds before the local files of a deleted topic are removed. A broker removes them without
+                        delay when it restarts, or if it has not used the partition since startup. Must be a whole
+                        number, at least 0.
                       x-kubernetes-int-or-string: true
                     flush.messages:
                       description: Number of records after which the log is synced to disk. 1 syncs every write before it is acknowledged.

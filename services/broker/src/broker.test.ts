@@ -290,6 +290,16 @@ describe('partition logs', () => {
     expect(errorCodeOf(results[0]?.error)).toBe('INVALID_RECORD');
   });
 
+  it("removes the files of a deleted topic after the topic's own file.delete.delay.ms", async () => {
+    broker = await TestBroker.start({ config: { ...WITHOUT_JOURNAL, 'log.segment.delete.delay.ms': 3_600_000 } });
+    const topicId = await broker.topic('brief', 1, { 'file.delete.delay.ms': '0' });
+    await broker.log.produce(produceRequest([recordsEntry('brief', ['a'])]));
+    const hasFiles = () => broker.disks.locations().some((location) => location.includes(topicId));
+    expect(hasFiles()).toBe(true);
+    await broker.controller.deleteTopic(topicId);
+    await until(() => !hasFiles(), 'the files are removed');
+  });
+
   it('starts an empty log for a topic that is recreated under the same name', async () => {
     broker = await TestBroker.start();
     const first = await broker.topic('again');

@@ -44,9 +44,12 @@ export class ReplicaPublisher implements MetadataPublisher {
   }
 
   /** Applies new configuration to open logs immediately. Other logs get it when they open. */
-  #reconfigure(driver: Replicas<MaintainableLog>, { changedBrokerConfigs, changedTopicConfigs }: ImageChanges): void {
+  #reconfigure(driver: Replicas<MaintainableLog>, changes: ImageChanges): void {
+    const { changedBrokerConfigs, changedTopicConfigs, removedTopics } = changes;
     for (const partition of driver.partitions()) {
       if (changedBrokerConfigs.size === 0 && !changedTopicConfigs.has(partition.topic)) continue;
+      // A deleted topic's log keeps its configuration, so that its file.delete.delay.ms applies.
+      if (removedTopics.has(partition.topicId)) continue;
       driver.openedLog(partition)?.configure(this.configs.logConfig(partition.topic));
     }
   }

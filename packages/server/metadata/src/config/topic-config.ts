@@ -61,7 +61,7 @@ const topicKeys = {
   }),
   'file.delete.delay.ms': key(long({ min: 0 }), {
     default: 60_000,
-    doc: 'Delay in milliseconds before the files of a deleted topic are removed.',
+    doc: 'Delay in milliseconds before the local files of a deleted topic are removed. A broker removes them without delay when it restarts, or if it has not used the partition since startup.',
   }),
   'flush.messages': key(long({ min: 1 }), {
     default: 1,
