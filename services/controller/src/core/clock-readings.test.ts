@@ -158,13 +158,16 @@ test.each([MONTH_MS, -MONTH_MS])('a machine in four racks has one vote after a j
 
 describe('three machines with one name', () => {
   test.each([
-    { slow: [1], correct: [2, 3], racks: 'abc' },
-    { slow: [1, 2], correct: [3, 4, 5, 6], racks: 'aabbcc' },
-  ])("do not adopt the slow clock of the controller's machine: %j", ({ slow, correct, racks }) => {
+    { slow: [1], correct: [2, 3], racks: 'abc', first: [2, 3] },
+    { slow: [1], correct: [2, 3], racks: 'abc', first: [1] },
+    { slow: [1], correct: [2, 3], racks: 'aaa', first: [1, 2] },
+    { slow: [1, 2], correct: [3, 4], racks: 'aabc', first: [3, 4] },
+    { slow: [1, 2], correct: [3, 4, 5, 6], racks: 'aabbcc', first: [3, 4, 5, 6] },
+  ])("do not adopt the slow clock of the controller's machine: %j", ({ slow, correct, racks, first }) => {
     const wrong = Object.fromEntries([9, ...slow].map((id) => [id, -MONTH_MS]));
     const { time, brokers, heartbeats, timestampErrors } = cluster([...slow, ...correct], 9, wrong, () => 'localhost');
     for (const broker of brokers) broker.rack = racks.charAt(broker.id - 1);
-    heartbeats(correct);
+    heartbeats(first);
     time.advance(100);
     heartbeats();
     expect(timestampErrors().slice(slow.length)).toEqual(correct.map(() => 0));
@@ -174,8 +177,9 @@ describe('three machines with one name', () => {
     const wrong = { 1: MONTH_MS, 2: MONTH_MS, 3: MONTH_MS, 9: MONTH_MS };
     const { time, brokers, heartbeats, expiryErrors } = cluster([1, 2, 3, 4, 5], 9, wrong, () => 'localhost');
     for (const broker of brokers) broker.rack = `rack-${broker.id}`;
-    heartbeats();
+    heartbeats([1, 2, 3], 1);
     time.advance(100);
+    heartbeats([4, 5], 1);
     heartbeats();
     expect(expiryErrors().slice(0, 3)).toEqual(['off', 'off', 'off']);
   });

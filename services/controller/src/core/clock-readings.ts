@@ -126,10 +126,18 @@ export class ClockReadings {
       return group.filter((one) => one.nodeId !== asker.id && mayCountIfShared(one));
     });
     const checked = this.#checkController(controller, all, monotonicMs);
-    const isCounted = all.some((one) => this.#isBesideController(one, controller));
+    const sameName = byMachine.get(hostOf(asker)) ?? [];
+    const earlier = this.#earlierThan(asker, sameName, ownMs);
+    const isCounted =
+      all.some((one) => this.#isBesideController(one, controller)) ||
+      (asker.machine === this.#machine && earlier.some((one) => isOneClock([one, controller])));
     const others = isCounted || !mayCountIfShared(controller) ? [...readings] : [...readings, checked];
-    // A broker in another rack may still share the asker's clock, so it counts only up to a tie (CKR2).
-    const inOtherRacks = this.#agreeingInOtherRacks(asker, byMachine.get(hostOf(asker)) ?? [], ownMs);
+    // If a broker had the asker's time even before those earlier readings, no jump explains them, and the name stands
+    // for several machines. A broker in another rack then counts, but only up to a tie (CKR2).
+    const earlierAtMs = Math.max(...earlier.map(({ atMs }) => atMs));
+    const inOtherRacks = sameName.filter(
+      (one) => one.sinceMs < earlierAtMs && hasVote(one) && agree(one.timeMs, ownMs) && mayBeElsewhere(one.place),
+    );
     others.push(...inOtherRacks.slice(0, votesToTie(others, ownMs)));
     // Without any other reading, even brokers with the same machine name are worth waiting for.
     const isAlone = isStartup && others.length === 0 && this.#reports.size === 1;
@@ -139,19 +147,10 @@ export class ClockReadings {
     };
   }
 
-  /**
-   * The voters in other racks that have the asker's machine name and time, and had that time before an earlier time was
-   * reported under the name. One jump of one clock cannot explain that order, so the name stands for several machines.
-   */
-  #agreeingInOtherRacks(asker: BrokerPlace, group: readonly BrokerReading[], ownMs: number): readonly BrokerReading[] {
-    const earlierAtMs = Math.max(...group.filter(({ timeMs }) => isEarlier(timeMs, ownMs)).map(({ atMs }) => atMs));
-    return group.filter(
-      (one) =>
-        one.sinceMs < earlierAtMs &&
-        hasVote(one) &&
-        agree(one.timeMs, ownMs) &&
-        machineOf(one.place) !== machineOf(asker),
-    );
+  /** The readings with an earlier time than the asker's, except those that arrived after the asker's report. */
+  #earlierThan(asker: BrokerPlace, readings: readonly BrokerReading[], ownMs: number): readonly BrokerReading[] {
+    const askedAtMs = this.#reports.get(asker.id)?.atMs ?? -Infinity;
+    return readings.filter(({ timeMs, atMs }) => isEarlier(timeMs, ownMs) && atMs <= askedAtMs);
   }
 
   /** All brokers, or else the sample and the asker's machine. */
