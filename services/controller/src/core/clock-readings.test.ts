@@ -173,6 +173,17 @@ describe('three machines with one name', () => {
     expect(timestampErrors().slice(slow.length)).toEqual(correct.map(() => 0));
   });
 
+  test("count the slow clock once if it reports again before a correct broker's response is built", () => {
+    const wrong = { 1: -MONTH_MS, 9: -MONTH_MS };
+    const { time, readings, brokers, heartbeats } = cluster([1, 2, 3], 9, wrong, () => 'localhost');
+    heartbeats();
+    time.advance(100);
+    heartbeats([1], 1);
+    const controller = { nodeId: 9, timeMs: time.now() - MONTH_MS };
+    const others = readings.othersOf({ id: 2, rack: '', machine: 'localhost' }, brokers, controller, time.monotonic());
+    expect(others.readings.map(({ nodeId }) => nodeId)).toEqual([1]);
+  });
+
   test('delete nothing early if the fast one has brokers in three racks', () => {
     const wrong = { 1: MONTH_MS, 2: MONTH_MS, 3: MONTH_MS, 9: MONTH_MS };
     const { time, brokers, heartbeats, expiryErrors } = cluster([1, 2, 3, 4, 5], 9, wrong, () => 'localhost');

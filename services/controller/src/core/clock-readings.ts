@@ -147,10 +147,10 @@ export class ClockReadings {
     };
   }
 
-  /** The readings with an earlier time than the asker's, except those that arrived after the asker's report. */
+  /** The readings with an earlier time than the asker's, except those of clocks that jumped after its report. */
   #earlierThan(asker: BrokerPlace, readings: readonly BrokerReading[], ownMs: number): readonly BrokerReading[] {
     const askedAtMs = this.#reports.get(asker.id)?.atMs ?? -Infinity;
-    return readings.filter(({ timeMs, atMs }) => isEarlier(timeMs, ownMs) && atMs <= askedAtMs);
+    return readings.filter(({ timeMs, sinceMs }) => isEarlier(timeMs, ownMs) && sinceMs <= askedAtMs);
   }
 
   /** All brokers, or else the sample and the asker's machine. */
