@@ -1,6 +1,6 @@
 // `npm run suite -- injected-bugs`: checks that the simulator catches each injected bug (CONTRIBUTING.md).
 //
-//   [JEST OPTIONS]                            run each bug with its recorded seed
+//   [JEST OPTIONS]                            run each bug with its recorded seed, and search if that misses
 //   --update-seeds [NAME...] [--max-seeds N]  replace the stale seeds, of all bugs or of these scenarios and bugs
 import { createRequire } from 'node:module';
 import path from 'node:path';

@@ -3,7 +3,7 @@
 import { suiteFolderOf } from './inputs.mjs';
 import { relatedTests } from './related-tests.mjs';
 import { isInside, isJestTest, isScript } from './source-graph.mjs';
-import { JEST, SUITE } from './steps.mjs';
+import { IDLE_TIMEOUT, JEST, SUITE } from './steps.mjs';
 
 /** @import { Change, RelatedTest } from './related-tests.mjs' */
 /** @import { Step } from './scheduler.mjs' */
@@ -83,6 +83,16 @@ function simulations({ graph, files, changed }) {
   });
 }
 
+/** @type {(change: Change) => QuickStep[]} A change of a scenario's checks or faults can hide one of its bugs. */
+function injectedBugs({ files, changed }) {
+  return files.flatMap((test) => {
+    const [, folder, name] = new RegExp(`^(${SIMULATOR}/[^/]+)/([^/]+)-scenario\\.test\\.ts$`).exec(test) ?? [];
+    const causes = folder === undefined ? [] : changed.filter((file) => isInside(file, folder));
+    const reasons = causes.length > 0 ? [`its scenario changed: ${abridged(causes)}`] : [];
+    return stepFor(`injected-bugs-${name}`, 'background', `${IDLE_TIMEOUT} ${JEST} --runTestsByPath ${test}`, reasons);
+  });
+}
+
 /** @type {(change: Change, steps: readonly Step[]) => QuickStep[]} */
 function featureSuites({ graph, changed }, steps) {
   const relevant = changed.filter((file) => file.startsWith('test/compatibility/') || !isJestTest(file));
@@ -113,6 +123,7 @@ export function quickSteps(change, steps) {
     ...staticChecks(change),
     ...jestStep('related-tests', [...integration, ...unit]),
     ...simulations(change),
+    ...injectedBugs(change),
     ...featureSuites(change, steps),
   ];
 }

@@ -186,7 +186,9 @@ function simulation(scenario, seeds, fullSeeds, firstSeed = 1) {
   };
 }
 
-const INJECTED_BUGS = 'TEST_TIMEOUT_MS=1800000 suite injected-bugs --runInBand';
+/** Jest's timeout for a test that runs at idle priority. */
+export const IDLE_TIMEOUT = 'TEST_TIMEOUT_MS=1800000';
+const INJECTED_BUGS = `${IDLE_TIMEOUT} suite injected-bugs --runInBand`;
 
 /** @type {Lane} */
 const background = {

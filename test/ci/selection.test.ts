@@ -32,6 +32,8 @@ beforeAll(() => {
     [`${SIM}/main.ts`]: '',
     [`${SIM}/cluster/scenario.ts`]: "import { Link } from '@barnabas/broker';",
     [`${SIM}/raft/scenario.ts`]: "import { now } from '@barnabas/common';",
+    [`${SIM}/raft/raft-scenario.test.ts`]: '',
+    [`${SIM}/cluster/cluster-scenario.test.ts`]: '',
     'test/support/node-process.ts': '',
     'test/faults/mirrors/main.ts': "import { start } from '../../support/node-process.js';\nread('docs/mirrors.md');",
     'test/faults/model/main.ts': "import { now } from '@barnabas/common';",
@@ -117,6 +119,11 @@ test('imports are followed by name through an index, and into the program of a t
 test("a change of a suite's own files runs that suite, and a change of the manual only the checks", () => {
   expect(Object.keys(quick('test/faults/model/quorum.pml'))).toEqual(['checks', 'model']);
   expect(Object.keys(quick('docs/0.md'))).toEqual(['checks']);
+});
+
+test('a change of a scenario runs its injected bugs, and those of no other scenario', () => {
+  const names = Object.keys(quick(`${SIM}/raft/scenario.ts`));
+  expect(names.filter((name) => name.startsWith('injected-bugs'))).toEqual(['injected-bugs-raft']);
 });
 
 test('the graph resolves the imports of this repository', () => {

@@ -7,7 +7,7 @@ import { Command } from 'commander';
 import type { Scenario } from '../kernel/report.js';
 import { RunnerProcess } from '../runner-process.js';
 import { SCENARIOS } from '../scenarios.js';
-import { DEFAULT_SEED, readSeeds, UPDATE_COMMAND, writeSeeds } from './recorded-seeds.js';
+import { DEFAULT_SEED, MAX_SEEDS, readSeeds, SeedHints, writeSeeds } from './recorded-seeds.js';
 import type { RecordedSeeds } from './recorded-seeds.js';
 import { searchSeeds } from './seed-search.js';
 
@@ -53,8 +53,10 @@ function select(bugs: readonly Bug[], names: readonly string[]): readonly Bug[] 
   return names.length === 0 ? bugs : bugs.filter((bug) => names.some((name) => matches(bug, name)));
 }
 
-function candidatesOf({ seed, isDirected }: Bug, maxSeeds: number): number[] {
-  return isDirected ? [seed] : [...new Set([seed, ...Array.from({ length: maxSeeds }, (_, index) => index + 1)])];
+function candidatesOf({ scenario, name, seed, isDirected }: Bug, maxSeeds: number): number[] {
+  return isDirected
+    ? [DEFAULT_SEED]
+    : [...new Set([seed, ...new SeedHints(scenario.name, name, seed).candidates(maxSeeds)])];
 }
 
 async function catches(runner: RunnerProcess, { scenario, name, caughtBy }: Bug, seed: number): Promise<boolean> {
@@ -102,10 +104,10 @@ async function updateSeeds(names: readonly string[], maxSeeds: number): Promise<
   }
 }
 
-new Command(UPDATE_COMMAND)
+new Command('npm run suite -- injected-bugs --update-seeds')
   .description('Replaces each recorded seed that no longer catches its injected bug.')
   .argument('[NAME...]', 'scenarios or injected bugs (default: all)')
-  .option('--max-seeds <N>', 'number of seeds to try for each bug', '400')
+  .option('--max-seeds <N>', 'number of seeds to try for each bug', String(MAX_SEEDS))
   .action(async (names: string[], { maxSeeds }: { maxSeeds: string }) => {
     if (!/^\d+$/.test(maxSeeds)) throw new Error(`--max-seeds is "${maxSeeds}". Set it to a whole number.`);
     if (!(await updateSeeds(names, Number(maxSeeds)))) process.exitCode = 1;

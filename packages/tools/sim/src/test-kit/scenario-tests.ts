@@ -5,12 +5,14 @@
  * The tests run the compiled simulator in a separate process, because it is three times slower in jest's module
  * contexts.
  *
- * Each injected bug runs with one seed, which injected-bug-seeds.json records. A bug that needs an unlikely sequence of
- * events has a directed scenario instead, which must catch it with the first seed, and must pass without it.
+ * Each injected bug runs with its recorded seed, and with other seeds if that one misses. A bug that needs an unlikely
+ * sequence of events has a directed scenario instead, which must catch it with the first seed, and must pass without it.
  */
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { RunnerProcess } from '../runner-process.js';
-import { DEFAULT_SEED, readSeeds, UPDATE_COMMAND } from '../seeds/recorded-seeds.js';
+import { DEFAULT_SEED, MAX_SEEDS, readSeeds, SeedHints } from '../seeds/recorded-seeds.js';
+
+const SEARCH_TIMEOUT_MS = 3_600_000;
 
 export function testScenario(scenario: Scenario): void {
   const { events, directed = [] } = scenario;
@@ -53,14 +55,23 @@ export function testScenario(scenario: Scenario): void {
   it.each(scenario.bugs.map((bug) => [bug.name, bug.description, bug] as const))(
     'the simulation catches the injected bug %s: %s',
     async (name, _, { caughtBy }) => {
-      const seed = recorded[name] ?? DEFAULT_SEED;
-      const { failure } = await run({ seed, events, bug: name });
-      if (failure !== undefined && caughtBy.includes(failure.check)) return;
-      const outcome = failure === undefined ? 'no check failed' : `${failure.check} failed: ${failure.message}`;
-      const remedy = directed.includes(name)
-        ? 'Fix its directed scenario.'
-        : `The seed is probably stale. To find and record a new one, run: ${UPDATE_COMMAND}`;
-      throw new Error(`Seed ${seed} does not catch ${name} with ${caughtBy.join(' or ')} (${outcome}).\n${remedy}`);
+      const outcomes = new Set<string>();
+      const catches = async (seed: number): Promise<boolean> => {
+        const { failure } = await run({ seed, events, bug: name });
+        outcomes.add(failure === undefined ? 'no check failed' : `${failure.check} failed`);
+        return failure !== undefined && caughtBy.includes(failure.check);
+      };
+      const isDirected = directed.includes(name);
+      const isCaught = isDirected
+        ? await catches(DEFAULT_SEED)
+        : (await new SeedHints(scenario.name, name).find(catches)) !== undefined;
+      if (isCaught) return;
+      const where = isDirected ? 'its directed scenario' : `seeds 1 to ${MAX_SEEDS}`;
+      throw new Error(
+        `${name} is not caught by ${caughtBy.join(' or ')} in ${where} (${[...outcomes].join(', ')}). ` +
+          'Repair the check, the injected bug or the scenario.',
+      );
     },
+    SEARCH_TIMEOUT_MS,
   );
 }
