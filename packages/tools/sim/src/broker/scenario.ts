@@ -10,8 +10,10 @@ import { Admin } from './admin.js';
 import { audit } from './checks/audit.js';
 import { StateCheck } from './checks/state.js';
 import { SimulatedConsumer } from './consumer.js';
+import { DIRECTED_BROKER_SCENARIOS, DirectedBrokerRun } from './directed.js';
 import { Nemesis } from './nemesis.js';
 import { BROKER_BUGS, NO_BUG } from './injected-bugs/index.js';
+import type { BrokerBug } from './injected-bugs/injected-bug.js';
 import { SimulatedProducer } from './producer.js';
 import { World } from './world.js';
 
@@ -22,6 +24,7 @@ export const brokerScenario: Scenario = {
   name: 'broker',
   events: 600,
   bugs: BROKER_BUGS,
+  directed: [...DIRECTED_BROKER_SCENARIOS.keys()],
   minCounts: {
     'batches acknowledged': 1000,
     'batches acknowledged again': 30,
@@ -46,8 +49,14 @@ export const brokerScenario: Scenario = {
     deletedTopic: 3,
     corruption: 1,
   },
-  run: (options: RunOptions) => run('broker', options, () => new BrokerRun(options)),
+  run: (options: RunOptions) => run('broker', options, () => createRun(options)),
 };
+
+function createRun(options: RunOptions): ScenarioRun {
+  const bug = BROKER_BUGS.find(({ name }) => name === options.bug) ?? NO_BUG;
+  const directed = DIRECTED_BROKER_SCENARIOS.get(options.directed ?? bug.name);
+  return directed === undefined ? new BrokerRun(options, bug) : new DirectedBrokerRun(options.seed, bug, directed);
+}
 
 class BrokerRun implements ScenarioRun {
   readonly sim: World;
@@ -55,8 +64,11 @@ class BrokerRun implements ScenarioRun {
   readonly #nemesis: Nemesis;
   readonly #check: StateCheck;
 
-  constructor(private readonly options: RunOptions) {
-    const world = new World(options.seed, BROKER_BUGS.find(({ name }) => name === options.bug) ?? NO_BUG);
+  constructor(
+    private readonly options: RunOptions,
+    bug: BrokerBug,
+  ) {
+    const world = new World(options.seed, bug);
     const { plan } = world;
     this.sim = world;
     this.#clients = [

@@ -26,9 +26,10 @@ export class World extends Simulation implements BrokerEnvironment {
   constructor(
     seed: number,
     readonly bug: BrokerBug,
+    tune: (plan: BrokerPlan) => BrokerPlan = (plan) => plan,
   ) {
     super(seed);
-    this.plan = planRun(this.rng, bug.needs ?? []);
+    this.plan = tune(planRun(this.rng, bug.needs ?? []));
     this.disk = new SimulatedDisk(this.scheduler, this.rng, this.plan.latency);
     this.metadataController = new FakeController(this.rng, (changes, image) =>
       this.#broker?.publishMetadata(changes, image),

@@ -42,6 +42,14 @@ export const FEATURE_BUGS: readonly CarelessBug[] = [
     actions: ['reassign'],
   },
   {
+    name: 'abort-after-lost-state',
+    description: "committed transactions are aborted in a cluster that has lost an earlier transaction's state",
+    caughtBy: ['visible'],
+    features: ['transactions'],
+    onReceive: ({ method, isRequest, message }) =>
+      method === 'EndTransaction' && isRequest ? { ...(message as v1.EndTransactionRequest), commit: false } : message,
+  },
+  {
     name: 'commit-ahead',
     description: 'a coordinator stores an offset that is one beyond the committed one',
     caughtBy: ['group-skip'],

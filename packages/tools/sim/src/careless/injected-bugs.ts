@@ -43,11 +43,25 @@ export const CARELESS_BUGS: readonly CarelessBug[] = [
     name: 'trust-follower-watermark',
     description: 'a follower keeps no copy of the records that it truncates above its high watermark',
     caughtBy: ['last-copy'],
-    actions: ['rollBackBroker', 'rollBackBroker', 'strandFollowers', 'preferredElection'],
     logs: (logs) => {
       const copyAside: typeof logs.copyAside = async (log, offset, keepMs) =>
         keepMs === undefined ? logs.copyAside(log, offset) : 'nowhere';
       return withOverrides(logs, { copyAside });
+    },
+  },
+  {
+    name: 'count-own-replica',
+    description: 'broker 2 deletes a replica because broker 2 has its records',
+    caughtBy: ['destruction-reason'],
+    logs: (logs) => {
+      const decide: typeof logs.rule.decide = (target, reason) =>
+        logs.rule.decide(
+          target,
+          reason.kind === 'held-elsewhere'
+            ? { ...reason, copies: reason.copies.map((copy) => ({ ...copy, holder: 'broker 2' })) }
+            : reason,
+        );
+      return withOverrides(logs, { rule: withOverrides(logs.rule, { decide }) });
     },
   },
   {

@@ -40,10 +40,12 @@ export interface LedgerRecord extends Append {
 export class Ledger {
   /** By `recordKey`. */
   readonly appended = new Map<string, LedgerRecord>();
-  /** By `recordKey`: the brokers from which a disk fault has removed the record. */
+  /** By `recordKey`: the brokers from which a disk fault has removed the record, until they have it again. */
   readonly damagedOn = new Map<string, readonly number[]>();
   /** By tag. */
   readonly transactions = new Map<string, TransactionAttempt>();
+  /** For each transaction, the keys of the records that its coordinator appended while it was running. */
+  readonly #stateKeys = new Map<TransactionAttempt, string[]>();
   readonly #acknowledged: LedgerRecord[] = [];
   readonly #lastValues = new Set<LedgerRecord>();
   readonly #latestOffsets = new Map<string, number>();
@@ -73,6 +75,7 @@ export class Ledger {
           isRetry: this.appended.has(key),
           isDestroyed: false,
         });
+        if (append.topic === TRANSACTION_STATE_TOPIC) this.#onTransactionState(key);
         if (tag.includes('/'))
           this.#claim('producer-id-reuse', `producer id ${producerId}`, tag.slice(0, tag.indexOf('/')));
       }
@@ -164,7 +167,7 @@ export class Ledger {
     return [...this.appended.values()].some((one) => one.topic === TRANSACTION_STATE_TOPIC && this.#isNamed(one));
   }
 
-  /** A committed transaction may be aborted in a partition if a named loss includes its marker or its coordinator's log. */
+  /** A committed transaction may be aborted in a partition if a named loss includes its marker or its own state. */
   #isSurelyVisible(record: LedgerRecord): boolean {
     const transaction = this.transactions.get(record.tag);
     if (transaction === undefined) return true;
@@ -176,7 +179,15 @@ export class Ledger {
         describe(one) === describe(record) &&
         one.offset > record.offset,
     );
-    return !later.slice(0, 1).some((marker) => this.#isNamed(marker)) && !this.hasLostTransactionState();
+    const states = (this.#stateKeys.get(transaction) ?? []).flatMap((key) => this.appended.get(key) ?? []);
+    return ![...later.slice(0, 1), ...states].some((one) => this.#isNamed(one));
+  }
+
+  /** There is one transactional producer, so only its latest transaction can be running. */
+  #onTransactionState(key: string): void {
+    const latest = [...this.transactions.values()].at(-1);
+    if (latest?.outcome !== 'open' && latest?.outcome !== 'unknown') return;
+    this.#stateKeys.set(latest, [...(this.#stateKeys.get(latest) ?? []), key]);
   }
 
   #isNamed(record: LedgerRecord): boolean {

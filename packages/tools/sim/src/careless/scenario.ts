@@ -12,6 +12,8 @@ import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import { Violation } from '../kernel/violation.js';
 import { audit } from './audit.js';
 import { Commands } from './commands.js';
+import { DIRECTED_CARELESS_SCENARIOS, Director } from './directed.js';
+import type { DirectedScenario } from './directed.js';
 import { FEATURE_BUGS } from './feature-bugs.js';
 import { CARELESS_BUGS } from './injected-bugs.js';
 import { CarelessOperator } from './operator.js';
@@ -31,6 +33,7 @@ export const carelessScenario: Scenario = {
   name: 'careless',
   events: 6000,
   bugs: BUGS,
+  directed: [...DIRECTED_CARELESS_SCENARIOS.keys()],
   minCounts: {
     'records read back': 800,
     recoveries: 20,
@@ -63,10 +66,15 @@ class CarelessRun implements ScenarioRun {
   readonly #commands: Commands;
   readonly #writer: CarelessWriter;
   readonly #group: GroupReader | undefined;
+  readonly #directed: DirectedScenario | undefined;
 
   constructor(private readonly options: RunOptions) {
     const bug = BUGS.find(({ name }) => name === options.bug) ?? NO_CLUSTER_BUG;
-    this.sim = new CarelessWorld(options.seed, bug);
+    const name = options.directed ?? bug.name;
+    this.#directed = DIRECTED_CARELESS_SCENARIOS.get(name);
+    // A directed scenario has the features of its bug, even if the bug is not injected.
+    const features = this.#directed && (BUGS.find((one) => one.name === name)?.features ?? []);
+    this.sim = new CarelessWorld(options.seed, features === undefined ? bug : { ...bug, features });
     this.#commands = new Commands(this.sim);
     this.#writer = new CarelessWriter(this.sim);
     this.#group = this.sim.features.includes('groups') ? new GroupReader(this.sim) : undefined;
@@ -78,13 +86,7 @@ class CarelessRun implements ScenarioRun {
 
   async act(events: Events): Promise<void> {
     const { sim } = this;
-    const operator = new CarelessOperator(sim, this.#commands);
-    await this.#untilHealthy(events);
-    await events.of('a topic is created', operator.createTopic(), () => false);
-    operator.start();
-    this.#group?.start();
-    new Runbooks(sim, this.#commands);
-    await new ClusterNemesis(sim, new ClusterAdmin(sim)).healAfter(events, this.options.events);
+    await (this.#directed === undefined ? this.#operate(events) : this.#direct(events, this.#directed));
     for (const broker of sim.brokers) broker.isAbsent = false;
     for (let attempt = 1; ; attempt++) {
       this.#writer.restart();
@@ -105,6 +107,28 @@ class CarelessRun implements ScenarioRun {
         );
       }
     }
+  }
+
+  async #operate(events: Events): Promise<void> {
+    const { sim } = this;
+    const operator = new CarelessOperator(sim, this.#commands);
+    await this.#untilHealthy(events);
+    await events.of('a topic is created', operator.createTopic(), () => false);
+    operator.start();
+    this.#group?.start();
+    new Runbooks(sim, this.#commands);
+    await new ClusterNemesis(sim, new ClusterAdmin(sim)).healAfter(events, this.options.events);
+  }
+
+  async #direct(events: Events, play: DirectedScenario): Promise<void> {
+    const { sim } = this;
+    const director = new Director(sim, this.#commands, events, () => this.#untilHealthy(events));
+    sim.network.links.disableLateDelivery();
+    await director.untilHealthy();
+    new Runbooks(sim, this.#commands);
+    await director.begin();
+    await play(director);
+    sim.isWindingDown = true;
   }
 
   async #verify(attempt: number): Promise<void> {

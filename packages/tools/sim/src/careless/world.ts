@@ -288,12 +288,29 @@ export class CarelessWorld extends Cluster {
     void this.#inspect((census) => checkLeastLoss(census, records, leader, inspected, destroyed));
   }
 
+  /** A disk fault excuses a broker's missing record only until the broker has that record again. */
+  #forgetRepairedDamage(census: Census): void {
+    const { damagedOn } = this.ledger;
+    for (const [key, ids] of damagedOn) {
+      const holders = holdersOf(census, key, 'live');
+      for (const id of ids) if (census.get(id)?.all.has(key) !== true) this.#maskedDamage.delete(`${id}/${key}`);
+      damagedOn.set(
+        key,
+        ids.filter((id) => !holders.includes(id) || this.#maskedDamage.has(`${id}/${key}`)),
+      );
+    }
+  }
+
   /** Reads all disks as they are now. Checks run in order, before the next event. Never rejects. */
   #inspect(check: (census: Census) => void | Promise<void>): Promise<void> {
     const disks = Promise.all(this.brokers.map(async ({ id, disk }) => [id, await readDisk(disk.files)] as const));
     const tiered = this.#bucket.contents();
     this.#inspections = this.#inspections
-      .then(async () => check(new Map(await disks).set(BUCKET, tiered)))
+      .then(async () => {
+        const census = new Map(await disks).set(BUCKET, tiered);
+        this.#forgetRepairedDamage(census);
+        return check(census);
+      })
       .catch((error: unknown) => this.fail(error));
     return this.#inspections;
   }

@@ -1,6 +1,8 @@
-/** Injected bugs in gateways, key indexes, tables and queues. Random runs find each of them. */
+/** Injected bugs in gateways, key indexes, tables and queues. */
 import { partitionForKey } from '@barnabas/client';
+import { WEEK_MS } from '@barnabas/common';
 import { GROWTH_PREFIX } from '@barnabas/metadata';
+import { BarnabasError } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import { withStateWrites } from '../disk/state-edits.js';
 import { withOverrides } from '../kernel/overrides.js';
@@ -42,6 +44,23 @@ const loseMovedRows: GatewayBug = {
         return row && row.partition === partitionForKey(row.key, world.partitionCount(STOCK)) ? row.value : undefined;
       },
     }),
+};
+
+const forgetActiveProducers: GatewayBug = {
+  name: 'forget-active-producers',
+  description: 'after idle weeks, a partition forgets a producer that has written to it since',
+  caughtBy: ['output'],
+  table: (table, { scheduler }) => {
+    const written = new Set<unknown>();
+    return withOverrides(table, {
+      set: (key, ...rest) => {
+        if (written.has(key))
+          throw new BarnabasError('UNKNOWN_PRODUCER_ID', 'An earlier attempt had an unknown outcome');
+        if (scheduler.clock().monotonic() > scheduler.elapsedMs + WEEK_MS / 2) written.add(key);
+        return table.set(key, ...rest);
+      },
+    });
+  },
 };
 
 const orderWithinPartitions: GatewayBug = {
@@ -107,6 +126,7 @@ export const GATEWAY_BUGS: readonly GatewayBug[] = [
   growKeyIndex,
   repartitionRetries,
   loseMovedRows,
+  forgetActiveProducers,
   orderWithinPartitions,
   reviveExpiredRequests,
   transactBeforeMetadata,

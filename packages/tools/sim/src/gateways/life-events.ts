@@ -135,7 +135,7 @@ export class GatewayLife {
     const old = new Set(requestProducers);
     const broker = rng.pick(brokers);
     const { process } = broker;
-    this.inventory.hasBeenIdle = true;
+    this.inventory.becomesIdle();
     await passTime(life, rng.between(1, 3) * WEEK_MS);
     if (broker.isServing && broker.process === process) await restartFromCopy(this.world, life, broker, old);
   }

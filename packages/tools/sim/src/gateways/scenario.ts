@@ -26,10 +26,15 @@ const OPERATION_EVERY_MS = 800;
 const CHANGE_EVERY_MS = 1200;
 const END_OFFSETS_EVERY_MS = 200;
 
+/** Its directed scenario has idle weeks and then many writes, and no other event or fault. */
+const IDLE_BUG = 'forget-active-producers';
+const ROWS_AFTER_IDLE = 20;
+
 export const gatewaysScenario: Scenario = {
   name: 'gateways',
   events: 4500,
   bugs: GATEWAY_BUGS,
+  directed: [IDLE_BUG],
   minCounts: {
     'requests produced': 120,
     'responses lost': 80,
@@ -54,7 +59,8 @@ export const gatewaysScenario: Scenario = {
 
 class GatewaysRun implements ScenarioRun {
   readonly sim: GatewaysWorld;
-  readonly #nemesis: ClusterNemesis;
+  /** Undefined in the directed scenario. */
+  readonly #nemesis: ClusterNemesis | undefined;
   readonly #lives: readonly OrdinaryLife[];
   readonly #workloads: readonly Workload[];
 
@@ -65,12 +71,16 @@ class GatewaysRun implements ScenarioRun {
     const [orders, ledgers, inventory] = [new OrderProducers(world), new Ledgers(world), new Inventory(world, bug)];
     this.sim = world;
     this.#workloads = [orders, ledgers, inventory, new Invoicing(world, orders), new Shipping(world, orders)];
-    this.#nemesis = new ClusterNemesis(world, admin);
+    const isDirected = (options.directed ?? bug.name) === IDLE_BUG;
+    this.#nemesis = isDirected ? undefined : new ClusterNemesis(world, admin);
     const { operations, changes } = new GatewayLife(world, inventory, ledgers);
-    this.#lives = [
-      new OrdinaryLife(world, OPERATION_EVERY_MS, operations),
-      new OrdinaryLife(world, CHANGE_EVERY_MS, changes),
-    ];
+    const isIdleDue = (): boolean => world.counters.of('rows written') > 0 && world.counters.of('idle weeks') === 0;
+    const idle = operations
+      .filter(({ name }) => name === 'idle weeks')
+      .map((event) => ({ ...event, isPossible: isIdleDue }));
+    this.#lives = isDirected
+      ? [new OrdinaryLife(world, CHANGE_EVERY_MS, idle)]
+      : [new OrdinaryLife(world, OPERATION_EVERY_MS, operations), new OrdinaryLife(world, CHANGE_EVERY_MS, changes)];
     new EndOffsetReader(world, END_OFFSETS_EVERY_MS);
     new Operator(world, admin);
   }
@@ -80,8 +90,19 @@ class GatewaysRun implements ScenarioRun {
   }
 
   async act(events: Events): Promise<void> {
-    await this.#nemesis.healAfter(events, this.options.events);
+    await (this.#nemesis?.healAfter(events, this.options.events) ?? this.#writeAfterIdleWeeks(events));
     for (const life of this.#lives) await life.finish(events);
     await checkWorkloads(events, this.#workloads);
+  }
+
+  async #writeAfterIdleWeeks(events: Events): Promise<void> {
+    const { sim } = this;
+    const until = (what: string, holds: () => boolean): Promise<void> => events.until(what, holds, () => what);
+    sim.network.links.disableLateDelivery();
+    await until('weeks have passed', () => sim.counters.of('idle weeks') > 0 && !sim.isPaused);
+    const rows = sim.counters.of('rows written') + ROWS_AFTER_IDLE;
+    const hasEnded = (): boolean => this.#workloads.some((workload) => workload.reportedError() !== undefined);
+    await until('more rows are written', () => sim.counters.of('rows written') >= rows || hasEnded());
+    sim.isWindingDown = true;
   }
 }

@@ -12,11 +12,13 @@ import { run } from '../kernel/scenario-run.js';
 import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { Violation } from '../kernel/violation.js';
+import { BUSY_OWNER_BUG, BusyOwnerRun } from './directed.js';
 import { MisbehavingMember } from './members/misbehaving-member.js';
 import { MemberSlot } from './members/member-slot.js';
 import { GroupNemesis } from './nemesis.js';
 import { GROUP_BUGS } from './injected-bugs/index.js';
 import { NO_GROUP_BUG } from './injected-bugs/injected-bug.js';
+import type { GroupBug } from './injected-bugs/injected-bug.js';
 import { spreadOf, unmetGroupConditions } from './progress.js';
 import { GroupsWorld } from './world.js';
 
@@ -24,6 +26,7 @@ export const groupsScenario: Scenario = {
   name: 'groups',
   events: 6000,
   bugs: GROUP_BUGS,
+  directed: [BUSY_OWNER_BUG],
   minCounts: {
     'jobs suspended': 20,
     'responses that waited for memory': 5,
@@ -56,8 +59,14 @@ export const groupsScenario: Scenario = {
     restart: 2,
     morePartitions: 1,
   },
-  run: (options: RunOptions) => run('groups', options, () => new GroupsRun(options)),
+  run: (options: RunOptions) => run('groups', options, () => createRun(options)),
 };
+
+function createRun(options: RunOptions): ScenarioRun {
+  const bug = GROUP_BUGS.find(({ name }) => name === options.bug) ?? NO_GROUP_BUG;
+  const isDirected = (options.directed ?? bug.name) === BUSY_OWNER_BUG;
+  return isDirected ? new BusyOwnerRun(options.seed, bug) : new GroupsRun(options, bug);
+}
 
 class GroupsRun implements ScenarioRun {
   readonly sim: GroupsWorld;
@@ -67,8 +76,10 @@ class GroupsRun implements ScenarioRun {
   readonly #slots: ReadonlyMap<string, readonly MemberSlot[]>;
   readonly #misbehavingMembers: readonly MisbehavingMember[];
 
-  constructor(private readonly options: RunOptions) {
-    const bug = GROUP_BUGS.find(({ name }) => name === options.bug) ?? NO_GROUP_BUG;
+  constructor(
+    private readonly options: RunOptions,
+    bug: GroupBug,
+  ) {
     const world = new GroupsWorld(options.seed, bug);
     const { groups } = world.groups;
     this.sim = world;

@@ -3,6 +3,7 @@ import type { GroupShard } from '@barnabas/broker/parts';
 import { CONSUMER_OFFSETS_TOPIC } from '@barnabas/protocol';
 import { Cluster } from '../cluster/cluster.js';
 import type { ClusterObserver } from '../cluster/cluster.js';
+import type { ClusterPlan } from '../cluster/plan.js';
 import { planClusterOfGroups, planGroups } from './plan.js';
 import type { GroupsPlan } from './plan.js';
 import type { GroupBug } from './injected-bugs/injected-bug.js';
@@ -33,9 +34,10 @@ export class GroupsWorld extends Cluster {
   constructor(
     seed: number,
     override readonly bug: GroupBug,
+    tune: (plan: ClusterPlan) => ClusterPlan = (plan) => plan,
   ) {
     const observer: { -readonly [K in keyof ClusterObserver]: ClusterObserver[K] } = {};
-    super(seed, bug, planClusterOfGroups, observer);
+    super(seed, bug, (rng, needs) => tune(planClusterOfGroups(rng, needs)), observer);
     this.groups = planGroups(this.rng, bug.actions ?? []);
     const rewinds = new RequestedRewinds();
     const checks = new RecordChecks(rewinds);

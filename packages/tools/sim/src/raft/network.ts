@@ -16,6 +16,8 @@ interface Receiver {
 }
 
 export class Network {
+  /** Selects messages that are lost. */
+  drops: (message: PeerMessage) => boolean = () => false;
   readonly #receivers = new Map<number, Receiver>();
   /** `from>to` */
   readonly #cut = new Set<string>();
@@ -62,7 +64,7 @@ export class Network {
   #send(from: number, message: PeerMessage): void {
     const { rng } = this.sim;
     const to = message.type === 'announce' ? idAt(message.toEndpoint) : message.to;
-    if (this.#cut.has(`${from}>${to}`)) return;
+    if (this.#cut.has(`${from}>${to}`) || this.drops(message)) return;
     const isReliable = this.sim.isWindingDown;
     if (!isReliable && rng.chance(this.plan.loss)) return;
     this.#deliver(message, to);

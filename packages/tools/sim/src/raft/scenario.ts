@@ -7,14 +7,17 @@ import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import type { RunOptions, Scenario } from '../kernel/report.js';
 import { Administrator } from './administrator.js';
 import { QuorumClient } from './client.js';
+import { FIGURE_8_BUG, Figure8Run } from './directed.js';
 import { QuorumNemesis } from './nemesis.js';
 import { NO_QUORUM_BUG, QUORUM_BUGS } from './injected-bugs/index.js';
+import type { QuorumBug } from './injected-bugs/injected-bug.js';
 import { Quorum } from './quorum.js';
 
 export const raftScenario: Scenario = {
   name: 'raft',
   events: 2000,
   bugs: QUORUM_BUGS,
+  directed: [FIGURE_8_BUG],
   minCounts: {
     'commands acknowledged': 300,
     'reads completed': 30,
@@ -39,16 +42,24 @@ export const raftScenario: Scenario = {
     oneWay: 3,
     split: 3,
   },
-  run: (options: RunOptions) => run('raft', options, () => new QuorumRun(options)),
+  run: (options: RunOptions) => run('raft', options, () => createRun(options)),
 };
+
+function createRun(options: RunOptions): ScenarioRun {
+  const bug = QUORUM_BUGS.find(({ name }) => name === options.bug) ?? NO_QUORUM_BUG;
+  const isDirected = (options.directed ?? bug.name) === FIGURE_8_BUG;
+  return isDirected ? new Figure8Run(options.seed, bug) : new QuorumRun(options, bug);
+}
 
 class QuorumRun implements ScenarioRun {
   readonly sim: Quorum;
   readonly #clients: readonly QuorumClient[];
   readonly #nemesis: QuorumNemesis;
 
-  constructor(private readonly options: RunOptions) {
-    const bug = QUORUM_BUGS.find(({ name }) => name === options.bug) ?? NO_QUORUM_BUG;
+  constructor(
+    private readonly options: RunOptions,
+    bug: QuorumBug,
+  ) {
     const quorum = new Quorum(options.seed, bug);
     this.sim = quorum;
     this.#clients = Array.from(

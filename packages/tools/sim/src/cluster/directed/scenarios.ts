@@ -2,6 +2,7 @@
  * The replication races that random runs almost never produce, each under the name of the injected bug that it exposes.
  * The rules and races that they refer to are in docs/protocols/replication.md.
  */
+import { present } from '@barnabas/common';
 import { offlineCompleteReplica } from './offline-complete-replica.js';
 import { damagedLastReplica } from './damaged-last-replica.js';
 import { CHECKPOINT_INTERVAL_MS, REQUEST_TIMEOUT_MS } from './director.js';
@@ -123,11 +124,32 @@ const crashAfterTruncation: DirectedScenario = {
   },
 };
 
+/** The last replica in the ISR loses power while its disk has not written the latest record. */
+const unwrittenRecord: DirectedScenario = {
+  async play(director) {
+    const follower = present(director.cluster.brokers[1], 'broker 2');
+    const others = director.cluster.brokers.filter((broker) => broker !== follower);
+    follower.disk.stall(DELAY_MS);
+    director.write(1);
+    await director.wait(100);
+    for (const broker of others.toReversed()) {
+      broker.stop(100);
+      await director.until(`${broker.name} has stopped`, () => broker.isDown);
+    }
+    follower.losePower(false);
+    follower.disk.heal();
+    await director.restart(2);
+    await director.until('broker 2 leads', () => director.replica(2).isLeader);
+    for (const broker of others) broker.start();
+  },
+};
+
 export const DIRECTED_CLUSTER_SCENARIOS: ReadonlyMap<string, DirectedScenario> = new Map([
   ['admit-by-the-watermark-alone', staleHighWatermark],
   ['append-of-any-epoch', batchOfEarlierLeader],
   ['count-earlier-epochs', truncatedAcknowledgement],
   ['drop-lost-records', damagedLastReplica],
+  ['follower-acknowledges-on-append', unwrittenRecord],
   ['forget-unknown-outcomes', lateAdmission],
   ['ignore-accepted-losses', damagedLastReplica],
   ['ignore-leader-epochs', admissionOfEarlierEpoch],

@@ -3,6 +3,7 @@
  *
  *   table   after each write, and after opening, the table has the latest value of every key
  */
+import { partitionForKey } from '@barnabas/client';
 import type { Table } from '@barnabas/client';
 import { Violation } from '../../kernel/violation.js';
 import type { Results, Workload } from '../../life/checks.js';
@@ -14,8 +15,10 @@ const KEYS = Array.from({ length: 6 }, (_, index) => `item-${index}`);
 
 export class Inventory implements Workload {
   readonly name = 'table';
-  /** Whether the program has written nothing for longer than producer.id.expiration.ms. */
-  hasBeenIdle = false;
+  /** The partitions to which the program has written nothing for longer than producer.id.expiration.ms. */
+  #idlePartitions = new Set<number>();
+  /** Whether the write in flight may be the first one to an idle partition. */
+  #mayBeForgotten = false;
   readonly #client: ThinClient;
   readonly #values = new Map<string, string>();
   #table: Table | undefined;
@@ -31,6 +34,11 @@ export class Inventory implements Workload {
   /** Call it when the topic has been recreated, while no write is in flight. */
   recreated(): void {
     this.#values.clear();
+  }
+
+  /** Call it when producer ids are about to expire, while no write is in flight. */
+  becomesIdle(): void {
+    this.#idlePartitions = new Set(Array(this.world.partitionCount(STOCK)).keys());
   }
 
   /** Whether the program's client knows the current topic. Until then, its table rightly shows the deleted one. */
@@ -49,7 +57,7 @@ export class Inventory implements Workload {
 
   causes(): readonly RegExp[] {
     // A partition forgets an idle producer, so it cannot tell whether a write whose response was lost is a retry.
-    return this.hasBeenIdle ? [/^UNKNOWN_PRODUCER_ID: An earlier attempt had an unknown outcome/] : [];
+    return this.#mayBeForgotten ? [/^UNKNOWN_PRODUCER_ID: An earlier attempt had an unknown outcome/] : [];
   }
 
   expected(): Results {
@@ -66,7 +74,12 @@ export class Inventory implements Workload {
     const table = this.#table === undefined || rng.chance(0.15) ? await this.#open() : this.#table;
     const key = rng.pick(KEYS);
     const value = rng.chance(0.2) ? undefined : `${number}`;
+    // A write also removes the key's row from the partition that it had before partitions were added.
+    const counts = Array.from({ length: this.world.partitionCount(STOCK) }, (_, index) => index + 1);
+    this.#mayBeForgotten = counts.some((count) => this.#idlePartitions.has(partitionForKey(Buffer.from(key), count)));
     await this.#client.retry(() => (value === undefined ? table.delete(key) : table.set(key, value)));
+    this.#mayBeForgotten = false;
+    this.#idlePartitions.delete(table.row(key)?.partition ?? -1);
     if (value === undefined) this.#values.delete(key);
     else this.#values.set(key, value);
     counters.count('rows written');

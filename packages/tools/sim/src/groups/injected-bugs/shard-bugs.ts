@@ -37,7 +37,6 @@ export const assignBeforeRevoked: GroupBug = {
   name: 'assign-before-revoked',
   description: 'a partition is reassigned before its owner has released it',
   caughtBy: ['one-owner'],
-  actions: ['crash', 'leave', 'busy'],
   shard: (shard) =>
     changeHeartbeats(shard, (request) => {
       const member = memberOf(shard, request);

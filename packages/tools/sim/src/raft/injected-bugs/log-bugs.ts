@@ -4,34 +4,9 @@ import { Rules } from '@barnabas/raft/core';
 import type { RaftLog, Voters } from '@barnabas/raft/core';
 import { withOverrides } from '../../kernel/overrides.js';
 import type { Simulation } from '../../kernel/simulation.js';
-import type { QuorumPlan } from '../plan.js';
 import type { QuorumBug } from './injected-bug.js';
 
 const DIVERGED = ['state-machine', 'leader-completeness', 'acknowledged', 'log-matching', 'commits'] as const;
-
-/**
- * Repeats Figure 8 of the Raft paper. Leaders are deposed in quick succession while they hold unreplicated entries, and
- * entries are sent one at a time, so that an old term's entries arrive without their successors.
- */
-const frequentLeaderChanges = (plan: QuorumPlan): QuorumPlan => ({
-  ...plan,
-  nodes: 3,
-  voters: 3,
-  changeEveryMs: undefined,
-  clients: 3,
-  faults: ['deposeLeader'],
-  faultEveryMs: 75,
-  loss: 0,
-  maxNetworkMs: 20,
-  config: {
-    ...plan.config,
-    heartbeatIntervalMs: 20,
-    electionTimeoutMs: 100,
-    maxAppendBytes: 1,
-    maxInflightAppends: 1,
-    snapshotAfterBytes: 1_000_000,
-  },
-});
 
 export const countAMinority: QuorumBug = {
   name: 'count-a-minority',
@@ -54,7 +29,6 @@ export const commitByAnOldTerm: QuorumBug = {
   name: 'commit-by-an-old-term',
   description: 'an entry of an earlier term is committed once a majority holds it',
   caughtBy: DIVERGED,
-  tune: frequentLeaderChanges,
   rules: () => new AnyTermCommits(),
 };
 
