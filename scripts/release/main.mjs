@@ -33,6 +33,8 @@ const USAGE = `Usage: npm run release -- MAJOR.MINOR.PATCH [--push REMOTE [--pub
   --publish REGISTRY   push the image and the chart to this OCI registry, such as registry.example/team, and upload
                        the libraries to the registries that npm and twine are configured for`;
 
+/** A fault that is found after the version is set discards the results of nearly all checks. */
+const SEARCH_MINUTES = 30;
 const CORRECTIONS = 'test/compatibility/previous-release/corrections.json';
 
 /** @param {string} version */
@@ -97,11 +99,13 @@ function problemsOf(version, { push, publish: registry }) {
 }
 
 /**
- * Sets the version and runs all checks. Returns the commit that passed.
+ * Sets the version after a quiet search, and runs all checks. Returns the commit that passed.
  * @param {string} version
  */
 function prepare(version) {
   if (disagreements(root, version).length > 0) {
+    announce(`searching for failing seeds for ${SEARCH_MINUTES} minutes`);
+    run(['npm', 'run', 'sim', '--', '--search', String(SEARCH_MINUTES)]);
     announce(`setting the version to ${version}`);
     commitChange(`Release ${version}`, (tree) => setVersion(tree, version));
   }

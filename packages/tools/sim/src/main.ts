@@ -4,12 +4,18 @@
  * intended check. Events that were too rare fail a run only with --require-coverage, because their frequency on
  * arbitrary seeds is a matter of chance.
  */
+import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import os from 'node:os';
+import { MINUTE_MS } from '@barnabas/common';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { describeFailure, describeProgress, describeSummary } from './format-report.js';
 import type { RunReport, Scenario } from './kernel/report.js';
 import { runSeeds } from './run-seeds.js';
 import type { SeedRange } from './run-seeds.js';
+import { RunnerProcess } from './runner-process.js';
 import { SCENARIOS } from './scenarios.js';
+import { FAILING_SEEDS, searchFailures } from './seeds/failing-seeds.js';
 
 const PROGRESS_EVERY_MS = 2000;
 
@@ -20,6 +26,8 @@ interface Options {
   readonly events?: number;
   readonly scenario?: string;
   readonly plant?: string;
+  /** In minutes. */
+  readonly search?: number;
   readonly trace: number;
   readonly twice: boolean;
   readonly requireCoverage: boolean;
@@ -50,6 +58,14 @@ function program(): Command {
     .option('--trace <N>', 'number of recent events to print on failure', wholeNumber, 60)
     .option('--twice', 'run each seed twice and compare the trace hashes', false)
     .option('--require-coverage', 'fail if an expected event was too rare in 40 or more seeds', false)
+    .addOption(
+      new Option(
+        '--search <MINUTES>',
+        'run fresh seeds at low priority, and keep the failing ones in .cache/failing-seeds',
+      )
+        .argParser(wholeNumber)
+        .conflicts(['seeds', 'events', 'plant', 'twice', 'requireCoverage']),
+    )
     .addHelpText('after', `\nInjected bugs:\n${bugs.join('\n')}`);
 }
 
@@ -87,11 +103,38 @@ function isCaught(scenario: Scenario, bug: string, failed: RunReport | undefined
   return caught;
 }
 
+/** The seeds run in a child process, so that a crash of the simulator is a finding and not the end of the search. */
+async function search(options: Options, minutes: number, firstSeed: number): Promise<boolean> {
+  os.setPriority(os.constants.priority.PRIORITY_LOW);
+  const deadlineMs = performance.now() + minutes * MINUTE_MS;
+  const git = spawnSync('git', ['describe', '--always', '--dirty'], { cwd: __dirname, encoding: 'utf8' });
+  let runner = new RunnerProcess();
+  return searchFailures({
+    scenarios: selectScenarios(options),
+    firstSeed,
+    folder: FAILING_SEEDS,
+    commit: git.status === 0 ? git.stdout.trim() : 'unknown',
+    trace: options.trace,
+    run: ({ name, events }, seed) =>
+      runner.run({ scenario: name, options: { seed, events } }).catch((error: unknown) => {
+        runner = new RunnerProcess();
+        throw error;
+      }),
+    hasTime: () => performance.now() < deadlineMs,
+    print: (line) => console.log(line),
+  }).finally(() => runner.close());
+}
+
 async function main(argv: readonly string[]): Promise<number> {
   const command = program();
   command.parse([...argv], { from: 'user' });
   const options = command.opts<Options>();
-  const isOneSeed = options.seeds === undefined && command.getOptionValueSource('seed') === 'cli';
+  const hasSeed = command.getOptionValueSource('seed') === 'cli';
+  if (options.search !== undefined)
+    return (await search(options, options.search, hasSeed ? options.seed : randomInt(1_000_000, 1_000_000_000)))
+      ? 0
+      : 1;
+  const isOneSeed = options.seeds === undefined && hasSeed;
   const seeds = options.seeds ?? (isOneSeed ? 1 : 1000);
   if (seeds === 0) command.error('error: --seeds must be at least 1.');
   const { seed: firstSeed, plant: bug, twice } = options;
