@@ -1,5 +1,5 @@
 // `npm test`: unit tests, and the main paths on a real cluster.
 const config = require('../jest.config.cjs');
-const { INTEGRATION, LONG } = require('../test/support/jest/tiers.cjs');
+const { IGNORED, INTEGRATION, LONG } = require('../test/support/jest/tiers.cjs');
 
-module.exports = { ...config, testPathIgnorePatterns: ['/node_modules/', ...INTEGRATION, ...LONG] };
+module.exports = { ...config, testPathIgnorePatterns: [...IGNORED, ...INTEGRATION, ...LONG] };

@@ -1,4 +1,5 @@
-# Runs the steps of .ci/run in parallel, one job for each. The weekly run includes the extended lane.
+# Runs the steps of .ci/run in parallel, one job for each. The jobs use the oldest supported Node.js, and the
+# lts-* steps repeat both Jest tiers on the release that the image ships. The weekly run includes the extended lane.
 name: CI
 
 on:
@@ -30,9 +31,9 @@ jobs:
       - uses: actions/checkout@v5
       - id: list
         env:
-          ALL: ${{ (github.event_name == 'schedule' || inputs.extended) && '--all' || '' }}
+          MORE: ${{ (github.event_name == 'schedule' || inputs.extended) && 'extended' || 'lts-*' }}
         run: |
-          steps=$(.ci/run --list --json ${ALL:+"$ALL"})
+          steps=$(.ci/run --list --json jest timed untimed background "$MORE")
           echo "steps=$steps" >>"$GITHUB_OUTPUT"
 
   step:

@@ -16,7 +16,7 @@ first word of several steps, such as sim.
   --quick      Check what the current change can affect, and print why each step runs.
   --since REF  Skip the steps whose inputs are the same as in REF. With --quick, the change is all that differs
                from REF (default: the commit at which the branch left its upstream branch or main).
-  --all        Also run the extended lane, which takes hours.
+  --all        Also run the extended lane, which takes hours. Its fresh seeds and simulations run first.
   --resume     Skip the steps that have passed on the same inputs in this clone.
   --seed N     Seed for the steps that use a fresh one (default: random).
   --list       Print the selected steps instead of running them.
@@ -56,7 +56,9 @@ function selectByName(steps, names) {
         .replaceAll('*', '.*')
         .replaceAll('?', '.')}$`,
     );
-    const named = steps.filter((step) => pattern.test(step.name) || step.lane === name);
+    const named = steps.filter(
+      (step) => pattern.test(step.name) || (step.isExtended ? 'extended' : step.lane) === name,
+    );
     const matches = named.length > 0 ? named : steps.filter((step) => step.name.startsWith(`${name}-`));
     // The set-up always runs, so naming it selects nothing more.
     if (matches.length > 0 || Object.hasOwn(LANES, name) || name === 'setup') return matches;
@@ -83,7 +85,7 @@ function selectQuick({ repository, steps, quickSteps }, since, names, explain) {
   for (const { step, reasons } of planned) {
     if (selected.includes(step)) explain(`${step.name} runs because:\n  ${reasons.join('\n  ')}`);
   }
-  const affected = steps.filter((step) => step.lane !== 'extended' && isAffected(step, changed));
+  const affected = steps.filter((step) => !step.isExtended && isAffected(step, changed));
   explain(
     `Before the change lands, ${affected.length} steps must pass in full: .ci/run --since ${repository.commitOf(base)}`,
   );
@@ -138,7 +140,7 @@ async function run(project, args) {
     return ['.ci/run', ...scope, ...(isSeeded ? ['--seed', seed] : []), ...failed].join(' ');
   };
   const scheduler = new Scheduler({ root: repository.root, seed, stored, rerun });
-  const setup = project.setupFor(pending.length > 0 ? pending : steps.filter(({ lane }) => lane !== 'extended'));
+  const setup = project.setupFor(pending.length > 0 ? pending : steps.filter(({ isExtended }) => !isExtended));
   return scheduler.run(pending.length > 0 || names.includes('setup') ? setup : undefined, selected, passedOn);
 }
 

@@ -98,7 +98,7 @@ function featureSuites({ graph, changed }, steps) {
   const relevant = changed.filter((file) => file.startsWith('test/compatibility/') || !isJestTest(file));
   return steps.flatMap((step) => {
     const { lane, program, features = [] } = step;
-    if (lane === 'extended' || lane === 'jest' || program === undefined) return [];
+    if (step.isExtended || lane === 'jest' || program === undefined) return [];
     const [home, used] = [suiteFolderOf(program) ?? program, graph.usedBy([program])];
     const inputs = relevant.filter(step.reads);
     const tested = inputs.filter((file) => features.some((feature) => isInside(file, feature)));

@@ -33,6 +33,8 @@ export const LANES = {
  * @typedef {object} Step
  * @property {string} name
  * @property {keyof typeof LANES} lane
+ * @property {boolean} [isExtended] It runs only on request, whichever lane's workers run it.
+ * @property {boolean} [isFirst] All steps with this mark end before any other starts.
  * @property {string} command For bash. `$SEED` stands for the run's fresh seed.
  * @property {(file: string) => boolean} reads Whether a file is an input.
  * @property {readonly string[]} [tools] The programs of tools.cjs that the set-up installs for it.
@@ -85,6 +87,13 @@ export class Scheduler {
     const pending = steps.filter((step) => !passedOn.has(step));
     if (setup === undefined) return this.#summarize(steps);
     if (!(await this.#runStep(setup))) return this.#summarize([setup]);
+    await this.#runLanes(pending.filter(({ isFirst }) => isFirst));
+    await this.#runLanes(pending.filter(({ isFirst }) => !isFirst));
+    return this.#summarize([setup, ...steps]);
+  }
+
+  /** @type {(pending: readonly Step[]) => Promise<void>} */
+  async #runLanes(pending) {
     /** @type {Map<string, Promise<unknown>>} */
     const lanes = new Map();
     for (const [lane, { workers, after }] of Object.entries(LANES)) {
@@ -96,7 +105,6 @@ export class Scheduler {
       lanes.set(lane, Promise.all(Array.from({ length: workers }, work)));
     }
     await Promise.all(lanes.values());
-    return this.#summarize([setup, ...steps]);
   }
 
   #interrupt() {

@@ -2,8 +2,9 @@
 // The steps of .ci/run. scheduler.mjs describes the lanes. Within a lane, long steps come first, so that the lanes end
 // together.
 import { suites, toolsOf } from '../suites.mjs';
-import { inputsOfProgram } from './inputs.mjs';
-import { isInside } from './source-graph.mjs';
+import tiers from '../../test/support/jest/tiers.cjs';
+import { inputsOfProgram, inputsOfTier, inputsOfWholeProduct } from './inputs.mjs';
+import { isInside, isJestTest } from './source-graph.mjs';
 
 /** @import { Step } from './scheduler.mjs' */
 /** @import { SourceGraph } from './source-graph.mjs' */
@@ -12,7 +13,9 @@ import { isInside } from './source-graph.mjs';
  * @property {string} run
  * @property {string} [full] A deeper form of the command, which the extended lane runs as the step NAME-full.
  * @property {string[]} [feature] The files and folders whose changes make `--quick` run the step.
- * @property {boolean} [readsAll] The suite reads sources as text, so every file is an input.
+ * @property {boolean} [readsAll] The suite reads sources as text, so every file except unnamed pages is an input.
+ * @property {string} [jestFolder] The folder whose Jest tests the suite runs.
+ * @property {Step['lane']} [lane] For a step of the extended lane: the lane whose workers run it.
  * @property {string[]} [tools] What the step needs beyond `toolsOf`. The set-up installs it, so no installers compete.
  *
  * @typedef {Record<string, Definition>} Lane
@@ -28,10 +31,18 @@ const FRONT_ENDS = 'packages/front-ends';
 const CONTROLLER = 'services/controller/src';
 const LOG = 'packages/server/log/src';
 
+/** Omits the tests that read the manual from a Jest tier. The step `manual` runs them. */
+const NO_PAGES = 'TEST_PAGES=off';
+const PAGE_TESTS = `--runTestsByPath ${tiers.PAGE_TESTS.join(' ')}`;
+
 /** @type {Lane} */
 const jest = {
-  unit: { run: 'npm test', full: 'TEST_RUNS=full npm test' },
-  integration: { run: 'TEST_RUNS=full npm run test:integration' },
+  unit: { run: `${NO_PAGES} npm test`, full: `${NO_PAGES} TEST_RUNS=full npm test` },
+  integration: { run: `${NO_PAGES} TEST_RUNS=full npm run test:integration` },
+  manual: {
+    run: `TEST_RUNS=full ${JEST} ${PAGE_TESTS}`,
+    full: `TEST_PATCHES=off ${JEST} ${PAGE_TESTS} && ${SUITE} lts ${PAGE_TESTS}`,
+  },
   lts: { run: 'suite lts' },
 };
 
@@ -47,6 +58,7 @@ const timed = {
   interop: {
     run: 'suite interop --short',
     full: 'suite interop',
+    jestFolder: 'test/compatibility/interop',
     feature: ['examples/clients', 'test/compatibility/interop'],
   },
   'kafka-programs': {
@@ -197,6 +209,7 @@ const background = {
     // The seeded bugs test the checkers. The scripted scenarios and the comparison of traces also test the product.
     run: `${INJECTED_BUGS} -t 'same trace|scripted scenario|recorded seed'`,
     full: INJECTED_BUGS,
+    jestFolder: 'packages/tools/sim',
   },
   packages: {
     run: 'suite packages --short',
@@ -227,55 +240,81 @@ const whole = (names) => Object.fromEntries(names.split(' ').map((name) => [name
 /** @type {Lane} */
 const extended = {
   ...whole('chaos:transactions exactly-once restarts k8s:server k8s:operator kafka-suites gaps from-kafka schemas'),
-  ...whole('typed-values streams:oracle kerberos s3 healing overload alerts fuzz:large fake-cluster'),
+  ...whole('typed-values streams:oracle s3 healing overload alerts fuzz:large fake-cluster'),
+  kerberos: { run: 'suite kerberos', jestFolder: 'test/compatibility/kerberos' },
   ...whole('ordinary-life canary arm64'),
   certificates: { run: 'suite certificates' },
   ...whole('kafka-faults'),
   bench: { run: 'suite bench --smoke' },
   'bench:scale': { run: 'suite bench:scale' },
   hosts: { run: 'suite hosts' },
-  'sim-large': { run: 'suite sim --scenario large --seeds 3' },
+  'sim-large': { run: 'suite sim --scenario large --seeds 3', lane: 'background' },
   'go-releases': { run: 'suite libraries oldest-go,newest-go' },
   // The Jest tiers without the patches of module loading, which rely on internals of Jest and Node.js.
-  'unpatched-unit': { run: 'TEST_PATCHES=off npm test' },
-  'unpatched-nodes': { run: 'TEST_PATCHES=off npm run test:integration' },
+  'unpatched-unit': { run: `${NO_PAGES} TEST_PATCHES=off npm test` },
+  'unpatched-nodes': { run: `${NO_PAGES} TEST_PATCHES=off npm run test:integration` },
+  // The Jest tiers on the release of Node.js that the image ships.
+  'lts-unit': { run: `${NO_PAGES} suite lts --config config/jest.quick.config.cjs` },
+  'lts-integration': { run: `${NO_PAGES} suite lts --config config/jest.integration.config.cjs` },
   // A new seed in every run.
-  'fresh-sim': { run: 'suite sim --seeds 20 --seed $SEED' },
-  'fresh-properties': { run: 'TEST_SEED=$SEED npm test' },
-  'fresh-fuzz': { run: 'suite fuzz --seed $SEED --cases 100 --max-cpu-ms 8000' },
-  'fresh-chaos': { run: 'suite chaos --minutes 3 --seed $SEED' },
+  'fresh-sim': { run: 'suite sim --seeds 20 --seed $SEED', lane: 'background' },
+  'fresh-properties': { run: `${NO_PAGES} TEST_SEED=$SEED npm test`, lane: 'jest' },
+  'fresh-fuzz': { run: 'suite fuzz --seed $SEED --cases 100 --max-cpu-ms 8000', lane: 'untimed' },
+  'fresh-chaos': { run: 'suite chaos --minutes 3 --seed $SEED', lane: 'timed' },
 };
 
-for (const [name, { full, readsAll = false }] of Object.entries({ ...jest, ...timed, ...untimed, ...background })) {
-  if (full !== undefined) extended[`${name}-full`] = { run: full, readsAll };
+for (const [name, { full, feature: _, ...rest }] of Object.entries({ ...jest, ...timed, ...untimed, ...background })) {
+  const isSimulation = /^sim-|^injected-bugs$/.test(name);
+  if (full !== undefined)
+    extended[`${name}-full`] = { ...rest, run: full, ...(isSimulation && { lane: 'background' }) };
 }
+
+/** A fix for what these steps find changes the inputs of nearly all others. */
+const FIRST = /^fresh-|^sim-.*-full$/;
 
 /** @type {(graph: SourceGraph, files: readonly string[]) => Step[]} */
 export function defineSteps(graph, files) {
   const programs = new Map(Object.values(suites).flatMap((group) => Object.entries(group)));
-  return Object.entries({ jest, timed, untimed, background, extended }).flatMap(([lane, steps]) =>
-    Object.entries(steps).map(([name, { run: command, feature: features = [], tools = [], readsAll }]) => {
+  const isInTier = (/** @type {string} */ file) =>
+    isJestTest(file) &&
+    !tiers.PAGE_TESTS.includes(file) &&
+    !tiers.LONG.some((pattern) => new RegExp(pattern.replace('<rootDir>/', '^')).test(file));
+
+  /** @type {(name: string, definition: Definition, program: string | undefined) => (file: string) => boolean} */
+  function inputsOf(name, { run, readsAll, jestFolder }, program) {
+    if (run.includes(PAGE_TESTS)) return inputsOfTier(graph, tiers.PAGE_TESTS);
+    if (run.includes(NO_PAGES) || name === 'lts') return inputsOfTier(graph, files.filter(isInTier));
+    if (program === undefined) return () => true;
+    return jestFolder !== undefined || (program.endsWith('.ts') && !readsAll)
+      ? inputsOfProgram(graph, files, program, jestFolder)
+      : inputsOfWholeProduct(graph, program, readsAll);
+  }
+
+  const all = Object.entries({ jest, timed, untimed, background, extended }).flatMap(([group, steps]) =>
+    Object.entries(steps).map(([name, definition]) => {
+      const { run: command, feature: features = [], tools = [], lane = group } = definition;
       const suite = /(?:^| )suite (\S+)/.exec(command)?.[1] ?? '';
-      const program = graph.resolve(programs.get(suite)?.[1]?.at(-1) ?? '');
+      const [program] =
+        programs.get(suite)?.[1]?.flatMap((/** @type {string} */ word) => graph.resolve(word) ?? []) ?? [];
       const missing = features.find((feature) => !files.some((file) => isInside(file, feature)));
       if (missing !== undefined)
         throw new Error(`Step ${name} names ${missing}, which is gone. Update scripts/ci/steps.mjs.`);
       /** @type {((file: string) => boolean) | undefined} */
       let reads;
-      // The import graph cannot tell what Jest or a script will open.
-      const derive = () =>
-        program?.endsWith('.ts') && !readsAll ? inputsOfProgram(graph, files, program) : () => true;
       return {
         name,
         lane: /** @type {Step['lane']} */ (lane),
+        isExtended: group === 'extended',
+        isFirst: FIRST.test(name),
         command: command.replace(/(?<=^| )suite /, `${SUITE} `),
-        reads: (/** @type {string} */ file) => (reads ??= derive())(file),
-        tools: lane === 'extended' ? [] : [...(toolsOf[suite] ?? []), ...tools],
+        reads: (/** @type {string} */ file) => (reads ??= inputsOf(name, definition, program))(file),
+        tools: group === 'extended' ? [] : [...(toolsOf[suite] ?? []), ...tools],
         features,
         ...(program === undefined ? {} : { program }),
       };
     }),
   );
+  return [...all.filter(({ isFirst }) => isFirst), ...all.filter(({ isFirst }) => !isFirst)];
 }
 
 /** @type {(steps: readonly Step[]) => Step} Installs dependencies and tools, compiles, and checks the sources' types. */

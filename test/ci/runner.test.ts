@@ -19,7 +19,8 @@ function run(steps: readonly string[], args: readonly string[] = [], environment
     const steps = ${JSON.stringify(steps)}.map((text) => {
       const [lane, name, ...words] = text.split(' ');
       const command = 'echo ' + name + ' >>tmp/ran; ' + (words.join(' ') || 'true');
-      return { lane, name, command, reads: (file) => file.startsWith(name + '/') };
+      const marks = { isExtended: lane === 'extended' || name.startsWith('fresh'), isFirst: name.startsWith('fresh') };
+      return { lane, name, command, ...marks, reads: (file) => file.startsWith(name + '/') };
     });
     await main(() => ({
       repository: new Repository(process.cwd()),
@@ -45,6 +46,14 @@ linuxTest('a failure in any lane fails the run when the other steps have finishe
   expect(output).toContain(`.ci/run ${lanes.map((lane) => `bad-${lane}`).join(' ')}\n`);
   expect(order.indexOf('good-jest')).toBeLessThan(order.indexOf('bad-timed'));
   expect(order.slice(-2)).toEqual(['bad-extended', 'good-extended']);
+});
+
+linuxTest('the first steps of the extended lane run only on request, and end before any other starts', () => {
+  const steps = ['jest a', 'background b', 'background fresh-1', 'timed fresh-2 echo ended >>tmp/ran'];
+  expect(run(steps).ran).toEqual(['a', 'b']);
+  expect(run(steps, ['background']).ran).toEqual(['b']);
+  expect(run(steps, ['extended']).ran).toEqual(['ended', 'fresh-1', 'fresh-2']);
+  expect(run(steps, ['--all']).order.slice(0, 3).toSorted()).toEqual(['ended', 'fresh-1', 'fresh-2']);
 });
 
 linuxTest('a failed setup runs nothing else', () => {

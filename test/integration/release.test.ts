@@ -52,7 +52,9 @@ const checkBreaking = () => run('node_modules/.bin/buf', ['breaking', '--against
 beforeAll(() => {
   const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd: repository, encoding: 'utf8' });
   for (const file of files.split('\n').filter((name) => COPIED.test(name))) {
-    if (fs.existsSync(path.join(repository, file))) fs.cpSync(path.join(repository, file), path.join(clone, file));
+    // `npm run check` reads the real pages.
+    if (file.endsWith('.md')) write(file, '');
+    else if (fs.existsSync(path.join(repository, file))) fs.cpSync(path.join(repository, file), path.join(clone, file));
   }
   fs.symlinkSync(path.join(repository, 'node_modules'), path.join(clone, 'node_modules'));
   write('.gitignore', `${read('.gitignore')}node_modules\n`);
@@ -95,6 +97,12 @@ test('all unmet preconditions are reported, and nothing changes', () => {
   git('tag', 'v1.10.0');
   expect(release('1.10.0').text).toContain('do not both name a commit');
   expect(git('rev-parse', 'HEAD')).toBe(git('rev-parse', 'start'));
+});
+
+test('the version is set only after a search has found no failing seed', () => {
+  const { status, calls } = release('1.10.0', { FAIL: 'npm run sim -- --search *' });
+  expect([status, calls]).toEqual([1, expect.stringMatching(/--search 30\n$/)]);
+  expect([git('rev-parse', 'HEAD'), git('status', '--porcelain')]).toEqual([git('rev-parse', 'start'), '']);
 });
 
 test('a release continues after a failure in each step, and protects the RPCs that it adds', () => {

@@ -147,8 +147,10 @@ test('an already built checkout runs without write access and without developmen
 
 test('the version script updates the version in every file, and its check names a file with another version', () => {
   const tracked = spawnSync('git', ['ls-files', '-z'], { cwd: repository, encoding: 'utf8' }).stdout.split('\0');
-  const files = tracked.filter((file) => /(package(-lock)?\.json|version\.ts|\.toml|\.md)$|^k8s\/|^compose/.test(file));
+  const files = tracked.filter((file) => /(package(-lock)?\.json|version\.ts|\.toml)$|^k8s\/|^compose/.test(file));
   for (const file of files) fs.cpSync(path.join(repository, file), path.join(clone, file));
+  // `npm run check` reads the real pages.
+  for (const file of tracked.filter((name) => name.endsWith('.md'))) write(file, '');
   const version = (argument: string) =>
     spawnSync(process.execPath, ['scripts/version.mjs', argument], { cwd: clone, encoding: 'utf8' });
   expect(version('97.1.2').status).toBe(0);

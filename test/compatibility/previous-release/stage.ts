@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { program, repository } from '../../support/node-process.js';
 import type { SourceTree } from './source-tree.js';
 
-const LINKED = ['bin', 'docs', 'examples', 'k8s', 'package.json', 'proto', 'scripts'];
+const LINKED = ['bin', 'examples', 'k8s', 'package.json', 'proto', 'scripts'];
 
 export interface Output {
   readonly status: number | null;

@@ -23,7 +23,7 @@ const LATER_ROWS = `
 async function check(env: NodeJS.ProcessEnv): Promise<void> {
   const options = { cwd: EXAMPLE, env, timeout: TIMEOUT_MS };
   const shell = async (script: string) => (await promisify(execFile)('bash', ['-ec', script], options)).stdout;
-  const readme = fs.readFileSync(path.join(EXAMPLE, 'README.md'), 'utf8');
+  const readme = fs.readFileSync(path.join(repository, 'examples/outbox/README.md'), 'utf8');
   const [commands = '', printed = ''] = [...readme.matchAll(/```\w*\n(.+?)```/gs)].map(([, text]) => text);
   assert.deepEqual((await shell(commands)).split('\n').slice(-3), printed.split('\n'));
 
