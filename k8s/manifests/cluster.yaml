@@ -742,7 +742,6 @@ spec:
               value: CONTROLLER://[::]:7800
             - name: BARNABAS_CONTROLLER_ADVERTISED_LISTENERS
               value: CONTROLLER://$(POD_NAME).barnabas-controller.barnabas.svc.cluster.local:7800
-            # A controller and a broker on one machine have one vote when clocks are compared.
             - name: BARNABAS_BARNABAS_MACHINE
               valueFrom:
                 fieldRef:

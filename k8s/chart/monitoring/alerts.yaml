@@ -133,7 +133,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "The clock of {{ $labels.instance }} differs from the cluster's, so time-based deletion is suspended."
+          summary: "The clock of {{ $labels.instance }} has jumped or differs from the cluster's."
           runbook: docs/runbooks.md#barnabasclockwrong
       - alert: BarnabasDiskHung
         expr: barnabas_disk_hung > 0

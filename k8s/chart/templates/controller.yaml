@@ -4,7 +4,6 @@
   value: CONTROLLER://[::]:7800
 - name: BARNABAS_CONTROLLER_ADVERTISED_LISTENERS
   value: CONTROLLER://$(POD_NAME).{{ .name }}.{{ .root.Release.Namespace }}.svc.{{ .root.Values.clusterDomain }}:7800
-# A controller and a broker on one machine have one vote when clocks are compared.
 - name: BARNABAS_BARNABAS_MACHINE
   valueFrom:
     fieldRef:

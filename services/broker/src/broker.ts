@@ -13,7 +13,7 @@
  * takes only its own partition offline.
  */
 import { BUILD_VERSION } from '@barnabas/common/build-info';
-import { ClusterClock, DestructionRule, deferred } from '@barnabas/common';
+import { DestructionRule, deferred } from '@barnabas/common';
 import { openLogDisks } from '@barnabas/log';
 import { LogReaders } from '@barnabas/api/log';
 import { configuredBroker } from '@barnabas/metadata';
@@ -68,6 +68,7 @@ import type { ChangeCoordinator, OpenLogs } from './assembly/options.js';
 import { internalTopicGoals } from './coordinator/internal-topic.js';
 import { DiskReports } from './disks/disk-reports.js';
 import { endpointsOf } from './lifecycle/endpoints.js';
+import { BrokerClock } from './lifecycle/broker-clock.js';
 import { BrokerReadiness } from './lifecycle/readiness.js';
 import { whenInSync } from './lifecycle/startup-readiness.js';
 import { BrokerLifecycle } from './lifecycle/lifecycle.js';
@@ -97,6 +98,8 @@ export interface BrokerOptions {
   readonly endpoints?: () => readonly { readonly name: string; readonly host: string; readonly port: number }[];
   /** Defaults to LevelDB under log.dir. */
   readonly openLogs?: OpenLogs;
+  /** When log directories were last written to. Starts the clock's history if an earlier release has stored none. */
+  readonly lastWriteMs?: (directories: readonly string[]) => number | undefined;
   /** Tiered storage for older segments: remote.log.storage.location. */
   readonly objects?: ObjectStore;
   /** Connects mirrors to Apache Kafka clusters. If absent, such links are rejected. */
@@ -146,7 +149,7 @@ class Broker implements Role {
   readonly failed: Promise<never>;
   readonly #failure = deferred<never>();
   readonly #environment: ServerEnvironment;
-  readonly #clock: ClusterClock;
+  readonly #clock: BrokerClock;
   readonly #metrics: BrokerMetrics;
   readonly #tenants: TenantMeter;
   readonly #history: BrokerHistory;
@@ -186,12 +189,16 @@ class Broker implements Role {
     const environment = serverEnvironment(options.environment);
     const logger = environment.logger.child({ role: 'broker', nodeId });
     const { timers, random, metrics } = environment;
-    const clock = new ClusterClock({ clock: environment.clock, logger });
+    const clock = new BrokerClock({
+      clock: environment.clock,
+      logger,
+      trustDelayMs: () => this.#configs.clockTrustDelayMs,
+    });
     this.#clock = clock;
     metrics.sampled(
       {
         name: 'barnabas_clock_suspect',
-        help: "1 while the broker's system clock has jumped or differs from the cluster's, which suspends time-based deletion.",
+        help: "1 while the broker's system clock has jumped or differs from the cluster's.",
       },
       () => Number(clock.isSuspect),
     );
@@ -447,6 +454,7 @@ class Broker implements Role {
   async #openNode(assignors: readonly Assignor[]): Promise<ReplicaNode> {
     this.#assertStarting();
     const { config, openLogs = openLogDisks, coordinator, objects, kafkaLink, linkAccess } = this.options;
+    const lastWriteMs = this.options.lastWriteMs?.(logDirectories(config));
     this.#node = await ReplicaNode.open({
       config,
       newDirectoryId: this.#lifecycle.incarnationId,
@@ -490,6 +498,7 @@ class Broker implements Role {
       },
       onFault: this.#fail,
     });
+    this.#clock.restore(this.#node.logs.identity?.mark?.clock, lastWriteMs);
     this.#assertStarting();
     this.options.observer?.onNode(this.#node);
     return this.#node;

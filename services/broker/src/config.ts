@@ -20,6 +20,7 @@ import type { ConfigEntry, ConfigOf } from '@barnabas/common/config';
 import {
   clientApiKeys,
   clientApiRules,
+  clockKeys,
   cordonKeys,
   groupLimitKeys,
   loggingKeys,
@@ -60,6 +61,7 @@ export const brokerConfig = defineConfig(
     ...replicationThrottleKeys,
     ...loggingKeys,
     ...cordonKeys,
+    ...clockKeys,
 
     // Identity and addresses.
     'node.id': key(integer({ min: 0 }), { required: true, doc: 'The id of this broker, unique among brokers.' }),

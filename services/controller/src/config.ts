@@ -48,7 +48,7 @@ export const controllerConfig = defineConfig(
     }),
     'barnabas.machine': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'The machine that this controller runs on. Nodes on one machine have one vote when clocks are compared. Default: the host name. If several containers may share a host, set it to the name of that host.',
+      doc: 'The machine that this controller runs on. It has no effect on a controller. Default: the host name.',
     }),
     'metadata.log.dir': key(string({ minLength: 1 }), { required: true, doc: 'The directory of the metadata log.' }),
     'metadata.log.max.record.bytes.between.snapshots': key(integer({ min: 1024 }), {
@@ -148,7 +148,6 @@ export type ControllerConfig = ConfigOf<typeof controllerConfig>;
 /** Extracts the settings that the controller's decisions depend on. */
 export function settingsOf(config: ControllerConfig): ControllerSettings {
   return {
-    machine: config['barnabas.machine'] ?? undefined,
     numPartitions: config['num.partitions'],
     defaultReplicationFactor: config['default.replication.factor'],
     autoCreateTopics: config['auto.create.topics.enable'],

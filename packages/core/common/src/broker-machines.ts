@@ -17,8 +17,3 @@ export interface BrokerPlace {
 export function machineOf({ id, rack, machine = '' }: BrokerPlace): string {
   return machine === '' ? `broker ${id}` : `${rack}\n${machine}`;
 }
-
-/** Returns a key that is equal for brokers that may share a clock. One host may run brokers of several racks. */
-export function hostOf(place: BrokerPlace): string {
-  return machineOf({ ...place, rack: '' });
-}

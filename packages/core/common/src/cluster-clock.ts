@@ -1,15 +1,9 @@
 /**
- * A node's wall clock, checked against its monotonic clock and against the clocks of other machines. Does no I/O: the
- * node passes in the others' readings.
+ * A node's time, for timestamps and due jobs. It is the system clock, unless that has jumped or differs from the
+ * cluster's time. The node then continues the last good time with its monotonic clock. Does no I/O: the node passes in
+ * the readings of other clocks.
  *
- *   unverified   no comparison has been conclusive yet          own time for timestamps; nothing expires
- *   trusted      most machines agree, or there are no others    own time
- *   suspect      other machines disagree                        reference time for timestamps; nothing expires
- *   unconfirmed  it has jumped, and so has every other clock    own time for timestamps; the earlier one for expiry
- *
- * Invariants:
- *   CK1  every reading checks for a jump first, and a clock that has jumped counts as suspect until it is compared
- *   CK2  a clock that has jumped confirms and outvotes no clock, and does not count towards its own majority
+ * The cluster's time can be wrong, so it never permits deletion by itself: see clock-history.ts.
  * Protocol: docs/protocols/destruction.md
  */
 import type { Logger } from './logger.js';
@@ -18,14 +12,15 @@ import type { Clock } from './time.js';
 /** Far more than synchronized clocks and slow heartbeats differ by, and little compared with a retention time. */
 export const MAX_CLOCK_SKEW_MS = 60_000;
 
+export interface ClockReading {
+  readonly timeMs: number;
+  /** The clock has jumped, and has not agreed with the cluster's time since. */
+  readonly hasJumped?: boolean | undefined;
+}
+
 export interface OtherClocks {
-  /** One for each other machine. */
-  readonly readings: readonly {
-    readonly nodeId: number;
-    readonly timeMs: number;
-    readonly hasJumped?: boolean | undefined;
-  }[];
-  /** The number of machines whose readings are expected soon. */
+  readonly readings: readonly (ClockReading & { readonly nodeId: number })[];
+  /** The number of brokers whose first heartbeat is expected soon. */
   readonly awaited: number;
 }
 
@@ -34,25 +29,28 @@ export interface ClusterClockOptions {
   readonly logger: Logger;
 }
 
-type State =
-  | { readonly kind: 'unverified' }
-  | { readonly kind: 'trusted'; readonly hadMajority: boolean }
-  | { readonly kind: 'suspect' | 'unconfirmed'; readonly sinceMs: number };
+export const clocksAgree = (oneMs: number, otherMs: number): boolean => Math.abs(oneMs - otherMs) <= MAX_CLOCK_SKEW_MS;
 
-/** How long an operator has to correct a clock that no other machine can confirm. */
-const UNCONFIRMED_MS = 3_600_000;
-const ACTION = 'correct the system time, and check its synchronization (NTP); no restart is needed';
+/** The median of the clocks that have not jumped, or of all if all have. Of two middle values, the one nearer `tieMs`. */
+export function medianTime(readings: readonly ClockReading[], tieMs: number): number {
+  const steady = readings.filter(({ hasJumped }) => hasJumped !== true);
+  const times = (steady.length > 0 ? steady : readings).map(({ timeMs }) => timeMs).sort((a, b) => a - b);
+  const [low = tieMs, high = tieMs] = [times[(times.length - 1) >> 1], times[times.length >> 1]];
+  return tieMs - low <= high - tieMs ? low : high;
+}
 
 export class ClusterClock implements Clock {
-  #state: State = { kind: 'unverified' };
-  /** The reference time, which is the best known one, minus the monotonic time. */
+  /** The node's time minus the monotonic time. */
   #origin: number;
-  /** The nodes in the last warning about other clocks. */
-  #reported = '';
+  /** The same for the system clock, when it last agreed with the node's time. */
+  #systemOrigin: number;
+  /** By how much the clock is ahead of the only other clock, which cannot outvote it. */
+  #disputedMs = 0;
   #hasWarned = false;
 
   constructor(private readonly options: ClusterClockOptions) {
     this.#origin = options.clock.now() - options.clock.monotonic();
+    this.#systemOrigin = this.#origin;
   }
 
   monotonic(): number {
@@ -61,117 +59,50 @@ export class ClusterClock implements Clock {
 
   now(): number {
     const own = this.options.clock.now();
-    return this.#hasJumped(own) && this.#state.kind !== 'unconfirmed' ? this.#reference() : own;
+    const continued = Math.floor(this.#origin + this.monotonic());
+    if (clocksAgree(own, continued)) return own;
+    this.#warn("System clock has jumped; using the cluster's time", own - continued);
+    return continued;
   }
 
   /** The uncorrected time, which other nodes compare with theirs. */
   reading(): { readonly timeMs: number; readonly hasJumped: boolean } {
     const own = this.options.clock.now();
-    return { timeMs: Math.round(own), hasJumped: this.#hasJumped(own) };
-  }
-
-  expiryNow(): number {
-    const own = this.options.clock.now();
-    const hasJumped = this.#hasJumped(own);
-    if (this.#state.kind === 'unconfirmed') return Math.min(own, this.#reference());
-    return this.#state.kind === 'trusted' && !hasJumped ? own : 0;
+    return { timeMs: Math.round(own), hasJumped: !clocksAgree(own, this.#systemOrigin + this.monotonic()) };
   }
 
   /** Whether the system time is known or likely to be wrong. */
   get isSuspect(): boolean {
-    return this.#hasJumped(this.options.clock.now()) || this.#state.kind === 'suspect';
+    return !clocksAgree(this.now(), this.options.clock.now()) || this.#disputedMs > MAX_CLOCK_SKEW_MS;
   }
 
-  /** `requestedAtMs` is the monotonic time at which the readings were requested. */
-  compare({ readings, awaited }: OtherClocks, requestedAtMs: number): void {
-    const own = this.options.clock.now();
-    const hasJumped = this.#hasJumped(own);
+  /** Takes the median of this clock and the others. `requestedAtMs` is the monotonic time of the request for them. */
+  compare({ readings }: OtherClocks, requestedAtMs: number): void {
     if (this.monotonic() - requestedAtMs > MAX_CLOCK_SKEW_MS / 2) return;
-    const differing = readings.filter(({ timeMs }) => Math.abs(timeMs - own) > MAX_CLOCK_SKEW_MS);
-    const voters = readings.filter((reading) => reading.hasJumped !== true);
-    const against = voters.filter((reading) => differing.includes(reading)).length;
-    const othersLead = voters.length - 2 * against;
-    const lead = othersLead + Number(!hasJumped);
-    if (othersLead + 1 < 0) {
-      const times = voters.map(({ timeMs }) => timeMs).sort((a, b) => a - b);
-      const median = times[Math.floor(times.length / 2)] ?? own;
-      this.#origin = median - this.monotonic();
-      this.#suspect(own - median);
-    } else if (awaited > 0 && lead <= awaited) {
-      // The missing readings could still change the outcome.
-    } else if (voters.length === 0 && differing.length === 0) {
-      this.#continueAlone(own, hasJumped, readings.length > 0);
-    } else if (voters.length > 0 && lead > 0) {
-      this.#trust(own, true);
-      this.#reportOthers(differing, own);
-    } else if (hasJumped) {
-      this.#suspect(own - this.#reference());
-    } else {
-      this.#breakTie(differing, own);
-    }
+    const own = this.reading();
+    const [only] = readings;
+    this.#disputedMs = readings.length === 1 && only?.hasJumped !== true ? own.timeMs - (only?.timeMs ?? 0) : 0;
+    this.adopt(medianTime([own, ...readings], this.now()));
   }
 
-  /** A clock that was confirmed and has not jumped since is right. An earlier one may be wrong, but deletes no more. */
-  #breakTie(differing: OtherClocks['readings'], own: number): void {
-    const isTrusted = this.#state.kind === 'trusted';
-    const rivals = differing.filter(({ hasJumped }) => !(isTrusted && hasJumped === true));
-    const earliest = Math.min(...rivals.map(({ timeMs }) => timeMs));
-    if (this.#state.kind !== 'trusted' || !this.#state.hadMajority) {
-      if (earliest < own) return this.#suspect(own - earliest);
-      this.#trust(own, false);
-    }
-    this.#reportOthers(differing, own);
-  }
-
-  /** A jump may be real: the monotonic clock stops while a machine sleeps, and an operator may correct all clocks. */
-  #continueAlone(own: number, hasJumped: boolean, haveOthersJumped: boolean): void {
-    const state = this.#state;
-    if (state.kind === 'suspect' && !(hasJumped && haveOthersJumped)) {
-      // The machines that disagreed have left, which does not make this clock right.
-      if (this.monotonic() - state.sinceMs >= UNCONFIRMED_MS) this.#trust(own, false);
-    } else if (!hasJumped) this.#trust(own, state.kind === 'trusted' && state.hadMajority);
-    else if (state.kind !== 'unconfirmed') this.#state = { kind: 'unconfirmed', sinceMs: this.monotonic() };
-    else if (this.monotonic() - state.sinceMs >= UNCONFIRMED_MS) this.#trust(own, false);
-  }
-
-  #reference(): number {
-    return Math.floor(this.#origin + this.monotonic());
-  }
-
-  #hasJumped(own: number): boolean {
-    const aheadMs = own - this.#reference();
-    if (Math.abs(aheadMs) <= MAX_CLOCK_SKEW_MS) return false;
-    this.#warn('System clock has jumped; suspending time-based deletion by that clock', aheadMs);
-    return true;
-  }
-
-  #suspect(aheadMs: number): void {
-    this.#state = { kind: 'suspect', sinceMs: this.monotonic() };
-    this.#warn("System clock differs from the cluster's; suspending time-based deletion", aheadMs);
+  adopt(clusterMs: number): void {
+    const own = this.options.clock.now();
+    const agrees = clocksAgree(own, clusterMs);
+    this.#origin = (agrees ? own : clusterMs) - this.monotonic();
+    if (!agrees)
+      return this.#warn("System clock differs from the cluster's; using the cluster's time", own - clusterMs);
+    this.#systemOrigin = this.#origin;
+    if (this.isSuspect) return this.#warn('System clock is ahead of the only other clock', this.#disputedMs);
+    if (this.#hasWarned) this.options.logger.info("System clock agrees with the cluster's again");
+    this.#hasWarned = false;
   }
 
   #warn(message: string, aheadMs: number): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
-    this.options.logger.warn(message, { aheadMs: Math.round(aheadMs), action: ACTION });
-  }
-
-  #trust(own: number, hadMajority: boolean): void {
-    this.#state = { kind: 'trusted', hadMajority };
-    this.#origin = own - this.monotonic();
-    if (this.#hasWarned) this.options.logger.info('System clock is trusted again; resuming time-based deletion');
-    this.#hasWarned = false;
-  }
-
-  #reportOthers(differing: OtherClocks['readings'], own: number): void {
-    const nodes = differing.map(({ nodeId }) => nodeId).join(',');
-    if (nodes === this.#reported) return;
-    this.#reported = nodes;
-    if (nodes === '') return;
-    this.options.logger.warn("System clocks of other nodes differ from this node's", {
-      nodes,
-      aheadMs: differing.map(({ timeMs }) => Math.round(timeMs - own)),
-      action: ACTION,
+    this.options.logger.warn(message, {
+      aheadMs: Math.round(aheadMs),
+      action: 'correct the system time, and check its synchronization (NTP); no restart is needed',
     });
   }
 }

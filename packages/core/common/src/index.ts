@@ -1,6 +1,7 @@
 export * from './assert.js';
 export * from './backoff.js';
 export * from './binary-search.js';
+export * from './clock-history.js';
 export * from './cluster-clock.js';
 export * from './concurrency-limit.js';
 export * from './deferred.js';

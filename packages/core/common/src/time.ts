@@ -9,12 +9,15 @@ export interface Clock {
   /** Milliseconds from an arbitrary origin, which never decrease. For timeouts and durations. */
   monotonic(): number;
   /** The time by which data expires, if that can differ from `now`. Use it through `expiryNow`. */
-  expiryNow?(): number;
+  expiryNow?(lifetimeMs?: number): number;
 }
 
-/** The time for all time-based deletion. It is 0, at which nothing has expired, while the clock is not trusted. */
-export function expiryNow(clock: Clock): number {
-  return clock.expiryNow?.() ?? clock.now();
+/**
+ * The time by which data with this lifetime expires. It is earlier than `now` after the clock has moved forward faster
+ * than the measured time. Use it for all time-based deletion, and for nothing else.
+ */
+export function expiryNow(clock: Clock, lifetimeMs = Infinity): number {
+  return clock.expiryNow?.(lifetimeMs) ?? clock.now();
 }
 
 export interface Timer {

@@ -2,7 +2,6 @@
  * Compacts the replicas of topics with cleanup.policy=compact: every log.cleaner.backoff.ms, the dirtiest first, and no
  * faster than log.cleaner.io.max.bytes.per.second. @barnabas/log decides what is due and does the work.
  */
-import { expiryNow } from '@barnabas/common';
 import type { MemoryBudget } from '@barnabas/common';
 import { BYTES_PER_KEY, KeyMap } from '@barnabas/log';
 import type { CompactionInput, MaintainableLog } from '@barnabas/log';
@@ -68,7 +67,8 @@ export class LogCleaner {
 
   #inputOf(partition: ReplicaPartition): CompactionInput {
     return {
-      now: expiryNow(this.options.clock),
+      now: this.options.clock.now(),
+      expiry: this.options.clock,
       highWatermark: partition.lastStableOffset,
       followersEndOffset: () => followersEndOffset(partition),
       mayRemoveMarkers: supports(this.options.image(), 'markerCompaction'),
@@ -90,7 +90,6 @@ export class LogCleaner {
       const result = await log
         .compact({
           ...input,
-          timestampMs: this.options.clock.now(),
           keys,
           pace: (bytes) => this.#pacer.take(bytes).then(job.progressed),
           isOver: () => this.task.isStopped,

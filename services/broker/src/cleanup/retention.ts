@@ -3,7 +3,6 @@
  * start from the leader, but closes its own segments and removes expired records around delayed ones. So does the
  * leader of a mirror, which takes its log start from its source, as long as that topic exists.
  */
-import { expiryNow } from '@barnabas/common';
 import { followsSourceStart } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import type { ReplicaPartition } from '../replicas/replica-driver.js';
@@ -27,7 +26,7 @@ export function retentionTask(options: RetentionOptions): PartitionTask {
     const image = options.image();
     const followsSource = followsSourceStart(image, image.topics.withId(partition.topicId));
     const isFollower = !isLeader || (followsSource && !options.hasLostSource(partition));
-    const result = await log.applyRetention({ now: expiryNow(clock), highWatermark, isFollower });
+    const result = await log.applyRetention({ now: clock.now(), expiry: clock, highWatermark, isFollower });
     if (isLeader) logs.reportLogStart(partition, log);
     if (result.deletedSegments > 0) {
       logger.debug('Deleted segments that exceeded retention', { topic, partition: partition.partition, ...result });

@@ -6,7 +6,7 @@
  * After tiered storage is disabled, objects expire with retention, or immediately with remote.log.delete.on.disable.
  * The objects of a deleted topic are removed. @barnabas/log (tier/) decides what may be copied and dropped.
  */
-import { DestructionRule, expiryNow } from '@barnabas/common';
+import { DestructionRule } from '@barnabas/common';
 import type { DestructionPermit, DestructionReason, Metrics, SetAsideDecision } from '@barnabas/common';
 import { destructionTarget, requestedBelow } from '@barnabas/log';
 import type { LogTier, RemoteStore, TopicPartition, MaintainableLog } from '@barnabas/log';
@@ -166,7 +166,11 @@ export class Tiering {
       if (isLeader) copied = await tier.copy({ maxOffset, maxBytes: STEP_BYTES, pace: throttle });
     } finally {
       // Run even if uploads fail: segments already in remote storage can still be removed locally, or expire.
-      const dropped = await tier.applyLocalRetention({ now: expiryNow(clock), highWatermark: partition.highWatermark });
+      const dropped = await tier.applyLocalRetention({
+        now: clock.now(),
+        expiry: clock,
+        highWatermark: partition.highWatermark,
+      });
       if (dropped.droppedSegments > 0) {
         logger.debug('Deleted local segments that exceeded local retention', {
           topic,

@@ -4,7 +4,7 @@
  *
  * The log is read in chunks, yielding to the event loop in between, since a million records take seconds to load.
  */
-import { deferred, expiryNow } from '@barnabas/common';
+import { deferred } from '@barnabas/common';
 import type { Clock, Timers } from '@barnabas/common';
 import type { CoordinatorShard, Now, RecordCodec } from './core/coordinator-shard.js';
 import type { CoordinatorLog } from './coordinator-log.js';
@@ -68,5 +68,5 @@ function yieldToEventLoop(timers: Timers): Promise<void> {
 }
 
 export function nowOf(clock: Clock): Now {
-  return { monotonicMs: clock.monotonic(), wallMs: clock.now(), expiryMs: expiryNow(clock) };
+  return { monotonicMs: clock.monotonic(), wallMs: clock.now(), expiry: clock };
 }

@@ -12,13 +12,14 @@
  * Protocol: docs/protocols/metadata.md.
  */
 import { deferred } from '@barnabas/common';
-import type { Clock, ClusterClock, Deferred, Logger, Random, Timer, Timers } from '@barnabas/common';
+import type { Clock, ClockHistory, Deferred, Logger, Random, Timer, Timers } from '@barnabas/common';
 import type { LogManager } from '@barnabas/log';
 import { announcedFeatures, randomUuid } from '@barnabas/metadata';
 import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { ControllerClient } from '@barnabas/metadata/follower';
 import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
+import type { BrokerClock } from './broker-clock.js';
 import { metadataRolledBack, RestoreDetector } from './restore-detector.js';
 import type { PreviousRun } from './restore-detector.js';
 import { registeringError } from './not-available.js';
@@ -58,7 +59,7 @@ export interface LifecycleOptions {
   readonly disks?: () => internal.DiskReports | undefined;
   readonly internalTopics?: internal.InternalTopicGoals;
   /** Heartbeats compare it with the clocks of the other nodes. */
-  readonly clusterClock?: Pick<ClusterClock, 'reading' | 'compare'>;
+  readonly clusterClock?: Pick<BrokerClock, 'report' | 'update' | 'history'>;
   readonly heartbeatIntervalMs: number;
   readonly registrationTimeoutMs: number;
   readonly clock: Clock;
@@ -171,7 +172,9 @@ export class BrokerLifecycle {
     const { clock, source, nodeId, registrationTimeoutMs, logger } = this.options;
     const image = (): MetadataImage => source.image;
     const identity = disk.logs?.identity;
-    this.#restores = identity && new RestoreDetector({ disk: identity, nodeId, previousRun, image, clock, logger });
+    const clockHistory = (): ClockHistory | undefined => this.options.clusterClock?.history;
+    this.#restores =
+      identity && new RestoreDetector({ disk: identity, nodeId, previousRun, image, clockHistory, clock, logger });
     const deadline = clock.monotonic() + registrationTimeoutMs;
     await this.#registerUntil(deadline);
     this.#running = this.#run();
@@ -296,7 +299,6 @@ export class BrokerLifecycle {
     const stalledDisks = this.options.stalledDisks?.();
     this.#hasNews = false;
     const full = this.options.fullReplicas?.() ?? [];
-    const clockReading = this.options.clusterClock?.reading();
     const request = {
       brokerId: nodeId,
       brokerEpoch: this.brokerEpoch,
@@ -307,8 +309,7 @@ export class BrokerLifecycle {
       ...(disks && { disks }),
       ...(this.options.internalTopics && { internalTopics: this.options.internalTopics }),
       ...(stalledDisks && { stalledDisks }),
-      ...(clockReading && { timeMs: clockReading.timeMs }),
-      ...(clockReading?.hasJumped === true && { hasClockJumped: true }),
+      ...this.options.clusterClock?.report(),
       ...(full.length > 0 && { fullReplicas: { topics: full } }),
       ...(this.options.haveAllDisksFailed?.() === true && { haveAllDisksFailed: true }),
       ...(this.#restores && { diskGeneration: this.#restores.generation }),
@@ -318,7 +319,8 @@ export class BrokerLifecycle {
       const response = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
       this.#failingSinceMs = undefined;
       if (response.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
-      this.options.clusterClock?.compare(response.clocks ?? { readings: [], awaited: 0 }, sentAtMs);
+      this.options.clusterClock?.update(response, sentAtMs);
+      this.#restores?.advanceIfDue();
       tenants?.setFullTenants(response.fullTenants?.names ?? []);
       if (response.shouldShutDown) this.#left.resolve();
       this.#watch(request.brokerEpoch);

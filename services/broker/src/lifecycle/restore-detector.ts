@@ -5,7 +5,7 @@
  * only once it is on disk, so the controller can know a higher one than the disk only if the disk was rolled back.
  * Protocol: docs/protocols/replication.md, "Restored disks".
  */
-import type { Clock, Logger } from '@barnabas/common';
+import type { Clock, ClockHistory, Logger } from '@barnabas/common';
 import type { DiskIdentity } from '@barnabas/log';
 import { activationIdOf } from '@barnabas/metadata';
 import type { MetadataImage, TopicImage } from '@barnabas/metadata';
@@ -24,6 +24,8 @@ export interface RestoreDetectorOptions {
   /** From the copy of the metadata, which is more recent than the disk's mark. */
   readonly previousRun?: PreviousRun | undefined;
   readonly image: () => MetadataImage;
+  /** Stored with each generation. A new reading makes the next generation due. */
+  readonly clockHistory?: () => ClockHistory | undefined;
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly logger: Logger;
 }
@@ -101,7 +103,9 @@ export class RestoreDetector {
   }
 
   advanceIfDue(): void {
-    if (this.options.clock.monotonic() - this.#advancedAtMs >= GENERATION_INTERVAL_MS) void this.advance();
+    const { clock, disk, clockHistory } = this.options;
+    const hasNewReading = !this.#isFailing && clockHistory?.()?.revision !== disk.mark?.clock?.revision;
+    if (hasNewReading || clock.monotonic() - this.#advancedAtMs >= GENERATION_INTERVAL_MS) void this.advance();
   }
 
   /** Never rejects. If the write fails, the previous generation remains valid. */
@@ -115,7 +119,7 @@ export class RestoreDetector {
     const { disk, clock, logger } = this.options;
     this.#advancedAtMs = clock.monotonic();
     try {
-      await disk.advance(this.#seenNow());
+      await disk.advance(this.#seenNow(), this.options.clockHistory?.());
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing) logger.warn('Failed to write the disk generation', { error, action: 'check the disk' });

@@ -1,6 +1,7 @@
 /** Caches the effective configuration of topics on this broker until the metadata changes. */
 import {
   ALL_LOG_DIRS,
+  clockTrustDelayMs,
   cordonedLogDirs,
   effectiveBrokerRate,
   effectiveTopicConfig,
@@ -28,6 +29,7 @@ export class TopicConfigs {
   #holds: Disputes['cleanup'] = {};
   readonly #known = new Map<string, CachedConfig>();
   readonly #rates = new Map<ReplicationSide, number>();
+  #clockTrustDelayMs: number | undefined;
 
   /** `topic/partition` of the moves of self-healing, and their rate. */
   #healing: { readonly moves: ReadonlySet<string>; readonly rate: number } | undefined;
@@ -41,9 +43,15 @@ export class TopicConfigs {
     if (changes.changedBrokerConfigs.size > 0) {
       this.#known.clear();
       this.#rates.clear();
+      this.#clockTrustDelayMs = undefined;
     }
     for (const name of changes.changedTopicConfigs) this.#known.delete(name);
     for (const topic of changes.removedTopics.values()) this.#known.delete(topic.name);
+  }
+
+  get clockTrustDelayMs(): number {
+    this.#clockTrustDelayMs ??= clockTrustDelayMs(this.#image, this.broker);
+    return this.#clockTrustDelayMs;
   }
 
   topicConfig(topic: string): TopicConfig {

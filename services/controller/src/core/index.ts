@@ -25,7 +25,7 @@ export * from './producer-id-control.js';
 export * from './reassignment-control.js';
 export * from './replica-assignment.js';
 export type * from './settings.js';
-export { ClockReadings } from './clock-readings.js';
+export { BrokerClocks } from './broker-clocks.js';
 export { describeTenants } from './tenant-control.js';
 export * from './tenant-usage.js';
 export * from './metadata-timeline.js';

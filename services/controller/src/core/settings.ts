@@ -24,8 +24,6 @@ export interface Policies {
 
 export interface ControllerSettings {
   readonly policies?: Policies;
-  /** barnabas.machine: the host that runs this controller. */
-  readonly machine?: string | undefined;
   /** num.partitions: the default partition count of new topics. */
   readonly numPartitions: number;
   /** default.replication.factor. */

@@ -144,7 +144,7 @@ async function brokerHeartbeat(
   const broker = runtime.cluster.registered(image, request.brokerId, request.brokerEpoch);
   // The heartbeat counts from its arrival, however long the response takes.
   runtime.sessions.recordContact(broker, request.metadataOffset, now);
-  runtime.clocks.recordHeartbeat(broker.id, request, now);
+  runtime.clocks.recordHeartbeat(broker.id, request);
   runtime.tenants.recordHeartbeat(broker.id, request.tenants?.usages ?? []);
   if (request.disks !== undefined) runtime.healer.history.disks.set(broker.id, request.disks.disks);
   runtime.healer.history.internalTopics.recordHeartbeat(broker.id, request.internalTopics?.goals ?? []);
@@ -163,11 +163,10 @@ async function brokerHeartbeat(
   runtime.watchSessions();
   runtime.logRollbackHolds();
   const names = runtime.tenants.full(image);
-  const clocks = runtime.clocks.othersOf(broker, image.brokers.values(), runtime.readClock(), runtime.now());
   return {
     ...response,
     metadataOffset: image.offset,
-    ...(request.timeMs !== undefined && { clocks }),
+    ...runtime.clocks.responseTo(broker.id, request, image.brokers, runtime.quorum.leaderId),
     ...(names.length > 0 && { fullTenants: { names } }),
   };
 }

@@ -7,7 +7,7 @@
  *   CR2  decisions are made only between onLeadership(term) and onLeadership(undefined)
  *   CR3  a fault (`onFault`) ends the role; no decision is made and no request succeeds after it
  */
-import { deferred, toError } from '@barnabas/common';
+import { ClusterClock, deferred, toError } from '@barnabas/common';
 import type { DiskMonitor, Logger, Random } from '@barnabas/common';
 import { SnapshotLoader, randomUuid } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
@@ -21,7 +21,7 @@ import {
   FullReplicas,
   AuditFailures,
   GatewayLeases,
-  ClockReadings,
+  BrokerClocks,
   SLICE_PARTITIONS,
   TenantUsage,
   Timeline,
@@ -75,7 +75,7 @@ export class ControllerRuntime implements StateMachine {
   readonly cluster: ClusterControl;
   readonly topics: TopicControl;
   readonly tenants = new TenantUsage();
-  readonly clocks: ClockReadings;
+  readonly clocks: BrokerClocks;
   readonly full = new FullReplicas();
   readonly gateways = new GatewayLeases();
   readonly auditFailures = new AuditFailures();
@@ -104,8 +104,7 @@ export class ControllerRuntime implements StateMachine {
   constructor(private readonly options: ControllerRuntimeOptions) {
     const { settings, environment } = options;
     this.#logger = environment.logger;
-    const originMs = environment.clock.now() - environment.clock.monotonic();
-    this.clocks = new ClockReadings({ machine: settings.machine, originMs });
+    this.clocks = new BrokerClocks(new ClusterClock(environment));
     this.#reachableAtMs = environment.clock.monotonic() + (options.dnsCacheMs ?? 0);
     this.sessions = new BrokerSessions(settings.sessionTimeoutMs);
     this.cluster = new ClusterControl(settings, this.sessions, this.full, SLICE_PARTITIONS);

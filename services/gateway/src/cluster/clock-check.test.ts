@@ -20,19 +20,3 @@ test("a gateway that starts with a wrong clock uses the brokers' time once two o
   check.stop();
   expect(time.nextDeadline()).toBeUndefined();
 });
-
-test.each([
-  { machines: 'aab', racks: 'xxx' },
-  { machines: 'aab', racks: 'xyx' },
-  { machines: 'aaa', racks: 'xxy' },
-])('two brokers do not outvote a gateway if a third has another name or rack: %j', async ({ machines, racks }) => {
-  const time = new VirtualTime();
-  const clock = new ClusterClock({ clock: time, logger: silentLogger });
-  const brokers = () => [...machines].map((machine, id) => ({ id, rack: racks.charAt(id), machine }));
-  const timeOf = (id: number) => Promise.resolve(time.now() - (id < 2 ? 1e9 : 0));
-  const check = new ClockCheck({ clock, timers: time, brokers, timeOf });
-  check.start();
-  await new Promise(setImmediate);
-  check.stop();
-  expect(clock.now()).toBe(time.now());
-});

@@ -1,15 +1,14 @@
 /**
- * Compares a gateway's clock with the time of two brokers, which is enough to outvote it. A gateway sets the timestamps
- * of thin clients' records, and records with timestamps from the past expire early.
+ * Compares a gateway's clock with the time of two brokers, which both report the cluster's time. A gateway sets the
+ * timestamps of thin clients' records, and records with timestamps from the past expire early.
  */
-import { hostOf, machineOf } from '@barnabas/common';
-import type { BrokerPlace, ClusterClock, Timer, Timers } from '@barnabas/common';
+import type { ClusterClock, Timer, Timers } from '@barnabas/common';
 
 export interface ClockCheckOptions {
   readonly clock: ClusterClock;
   readonly timers: Timers;
   /** The unfenced brokers. */
-  readonly brokers: () => readonly BrokerPlace[];
+  readonly brokers: () => readonly { readonly id: number }[];
   /** Resolves with undefined if the broker does not report its time. */
   readonly timeOf: (brokerId: number) => Promise<number | undefined>;
 }
@@ -40,11 +39,11 @@ export class ClockCheck {
   async #compareIfDue(): Promise<void> {
     const { clock, brokers, timeOf } = this.options;
     const startedMs = clock.monotonic();
-    const asked = chooseTwo(brokers());
+    const asked = brokers().slice(0, 2);
     const isRecent = startedMs - this.#comparedAtMs < TRUSTED_INTERVAL_MS && this.#comparedWith >= asked.length;
     if (isRecent && !clock.isSuspect) return;
     const responses = await Promise.all(
-      asked.map(async (nodeId) => {
+      asked.map(async ({ id: nodeId }) => {
         // An unreachable broker is reported by the requests that need it.
         const timeMs = await timeOf(nodeId).catch(() => undefined);
         return timeMs === undefined ? [] : [{ nodeId, timeMs }];
@@ -55,13 +54,4 @@ export class ClockCheck {
     this.#comparedAtMs = startedMs;
     this.#comparedWith = readings.length;
   }
-}
-
-/** The ids of two brokers, with different machine names if possible, or else in different racks. */
-function chooseTwo([first, ...others]: readonly BrokerPlace[]): readonly number[] {
-  if (first === undefined) return [];
-  const differingIn = (keyOf: (place: BrokerPlace) => string): BrokerPlace | undefined =>
-    others.find((other) => keyOf(other) !== keyOf(first));
-  const second = differingIn(hostOf) ?? differingIn(machineOf) ?? others[0];
-  return second === undefined ? [first.id] : [first.id, second.id];
 }

@@ -11,6 +11,7 @@ import type { Connector, Role, ServerEnvironment, ServiceRegistration } from '@b
 import { checkDatabaseFiles } from '@barnabas/store';
 import type { MachineBrokers } from '../machine/brokers.js';
 import { readFirstUsers } from '../storage/initial-users.js';
+import { lastWriteMs } from '../storage/last-write.js';
 import type { NodeEncryption } from '../storage/encryption.js';
 import type { KafkaPort } from '../kafka/kafka-listener.js';
 import { keepingUnreadable, openMetadataCopies } from '../storage/metadata-copies.js';
@@ -148,6 +149,7 @@ function brokerSetup(parts: NodeParts): RoleSetup {
         onMetadata,
         onAutoCreated: parts.security.audit.autoCreated,
         openLogs: (options) => openLogDisks({ ...options, encrypt: encryption.encrypt }),
+        lastWriteMs,
         endpoints: () => kafka?.endpoints ?? [],
         samplesHistory: true,
         dnsCacheMs: config.node['barnabas.dns.cache.ms'],

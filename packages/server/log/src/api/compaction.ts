@@ -1,9 +1,8 @@
 /** The inputs and results of compaction. */
+import type { CleanupTime } from './cleanup-time.js';
 import type { KeyMap } from './key-map.js';
 
-export interface CompactionInput {
-  /** The time by which records expire (`expiryNow`). */
-  readonly now: number;
+export interface CompactionInput extends CleanupTime {
   /** The last stable offset if the log has transactions, so that undecided records are never compacted. */
   readonly highWatermark: number;
   /** On a leader: the lowest log end of the followers that are fetching now. Tombstones at or above it stay. */
@@ -23,8 +22,6 @@ export interface CompactionPlan {
 }
 
 export interface CompactOptions extends CompactionInput {
-  /** The time of this pass, from which delete.retention.ms counts. Defaults to `now`. */
-  readonly timestampMs?: number;
   /** The offset map to clear and fill. No other compaction may use it concurrently. */
   readonly keys: KeyMap;
   /** Throttles I/O: resolves when this many more bytes may be read or written. */

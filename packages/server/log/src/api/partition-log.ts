@@ -4,6 +4,7 @@
  */
 import type { DestructionPermit } from '@barnabas/common';
 import type { BarnabasError, BatchBudget } from '@barnabas/protocol';
+import type { CleanupTime } from './cleanup-time.js';
 import type { CompactOptions, CompactionInput, CompactionPlan, CompactionResult } from './compaction.js';
 import type { AppendCondition, KeyReadRequest, KeyReadResult } from './key-lookups.js';
 import type { LogConfig } from './log-config.js';
@@ -109,9 +110,7 @@ export interface TimestampAndOffset {
   readonly leaderEpoch: number;
 }
 
-export interface RetentionInput {
-  /** The time by which records expire (`expiryNow`). */
-  readonly now: number;
+export interface RetentionInput extends CleanupTime {
   readonly highWatermark: number;
   /** A follower takes its log start from the leader, and does the rest of retention itself. */
   readonly isFollower?: boolean;

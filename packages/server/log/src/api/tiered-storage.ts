@@ -1,5 +1,6 @@
 /** The interfaces of tiered storage: a log's remote part, and the store that holds it. */
 import type { DestructionPermit } from '@barnabas/common';
+import type { CleanupTime } from './cleanup-time.js';
 import type { TopicPartition } from './topic-partition.js';
 
 export interface RemoteSegment {
@@ -38,7 +39,7 @@ export interface LogTier {
   /** Leader only: deletes the objects that are entirely below the log start, and returns their count. */
   deleteExpired(): Promise<number>;
   /** Deletes the local batches that exceed local.retention.ms or local.retention.bytes. */
-  applyLocalRetention(options: { readonly now: number; readonly highWatermark: number }): Promise<LocalRetentionResult>;
+  applyLocalRetention(options: CleanupTime & { readonly highWatermark: number }): Promise<LocalRetentionResult>;
 }
 
 export interface TierCopyOptions {

@@ -20,7 +20,7 @@ test('a new replica tracks only the request ids that its leader tracks, whatever
     return batch;
   });
   expect(leader.expiredRequestsEndOffset(3)).toBe(1);
-  leader.expire(REQUEST_MEMORY_MS, Infinity);
+  leader.expire({ now: REQUEST_MEMORY_MS }, Infinity);
   const follower = await new World().open();
   const expiredRequestsEndOffset = leader.expiredRequestsEndOffset(3);
   await follower.appendAsFollower(Buffer.concat(batches), { expiredRequestsEndOffset }).stable;
@@ -44,7 +44,7 @@ test.each([
     const leader = new ProducerStates();
     leader.appended(readBatchHeader(old), 0);
     for (const batch of [replaced, latest]) leader.appended(readBatchHeader(batch), now);
-    leader.expire(now, Infinity);
+    leader.expire({ now }, Infinity);
     const follower = await new World().open();
     const expiredRequestsEndOffset = leader.expiredRequestsEndOffset(3);
     await follower.appendAsFollower(Buffer.concat([old, replaced]), { expiredRequestsEndOffset }).stable;
@@ -62,7 +62,7 @@ test('neither a long series nor a restart makes a new replica track expired requ
   leader.appended(readBatchHeader(requestBatch(0, 0, 0)), 0);
   leader.appended(readBatchHeader(requestBatch(1, 0, 1)), 0);
   leader.appended(readBatchHeader(requestBatch(0, 1, 2)), 1);
-  leader.expire(REQUEST_MEMORY_MS, Infinity);
+  leader.expire({ now: REQUEST_MEMORY_MS }, Infinity);
   const restarted = new ProducerStates(leader.entries());
   for (const states of [leader, restarted]) {
     states.appended(readBatchHeader(requestBatch(0, 2, 3)), REQUEST_MEMORY_MS);

@@ -6,7 +6,7 @@
  * The open database also locks the directory, because LevelDB rejects a second process.
  */
 import { ConcurrencyLimit, DISPOSABLE, partitionDataId, toError } from '@barnabas/common';
-import type { Clock, Logger } from '@barnabas/common';
+import type { Clock, ClockHistory, Logger } from '@barnabas/common';
 import { BarnabasError, crc32c } from '@barnabas/protocol';
 import { deletion, StoreError } from '@barnabas/store';
 import type { KeyValueStore, LedgerEntries, StoreErrorKind, StoreFactory, StoreOperation } from '@barnabas/store';
@@ -48,6 +48,8 @@ export interface DiskMark {
     readonly nextProducerId: number;
     readonly activationId?: string | undefined;
   };
+  /** Earlier releases neither store nor read it. */
+  readonly clock?: ClockHistory | undefined;
 }
 
 /** A log that is being moved here from another directory of the broker. */

@@ -39,8 +39,8 @@ export class DiskIdentity {
   }
 
   /** Writes the next generation to all directories, durably. One call at a time. */
-  async advance(metadata: DiskMark['metadata']): Promise<void> {
-    const mark = { generation: ++this.#highestGeneration, metadata };
+  async advance(metadata: DiskMark['metadata'], clock?: DiskMark['clock']): Promise<void> {
+    const mark = { generation: ++this.#highestGeneration, metadata, ...(clock && { clock }) };
     await Promise.all(this.disks.map((disk) => disk.writeMark(mark)));
     this.#mark = mark;
   }

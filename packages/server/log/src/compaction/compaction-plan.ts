@@ -5,6 +5,7 @@
  * watermark, because a record must not be removed for a later one that may still be truncated. Compaction is due when the
  * dirty part exceeds min.cleanable.dirty.ratio or max.compaction.lag.ms, and when tombstones have expired.
  */
+import { expiryTime } from '../api/cleanup-time.js';
 import type { LogConfig } from '../api/log-config.js';
 import { firstWriteMs, lastWriteMs } from '../state/segments.js';
 import type { SegmentSummary } from '../state/segments.js';
@@ -37,8 +38,10 @@ function planDirtyPart(
   view: CompactionView,
   from: number,
   { minCompactionLagMs, maxCompactionLagMs, minCleanableDirtyRatio }: LogConfig,
-  { now, highWatermark }: CompactionInput,
+  input: CompactionInput,
 ): CompactionPlan | undefined {
+  const { now, highWatermark } = input;
+  const expiryMs = expiryTime(input, minCompactionLagMs);
   let to = from;
   let cleanBytes = 0;
   let dirtyBytes = 0;
@@ -48,7 +51,7 @@ function planDirtyPart(
       if (segment.endOffset > view.startOffset) cleanBytes += segment.sizeInBytes;
       continue;
     }
-    const isRecent = minCompactionLagMs > 0 && now - lastWriteMs(segment, now) < minCompactionLagMs;
+    const isRecent = minCompactionLagMs > 0 && expiryMs - lastWriteMs(segment, now) < minCompactionLagMs;
     if (segment.endOffset > highWatermark || isRecent) break;
     dirtyBytes += segment.sizeInBytes;
     to = segment.endOffset;

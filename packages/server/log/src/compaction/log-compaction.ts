@@ -15,7 +15,7 @@
  * Protocol: docs/protocols/partition-log.md, section 8.
  */
 import type { DestructionPermit } from '@barnabas/common';
-import { isCoordinatorsMarker, keptUntilMs } from '@barnabas/protocol';
+import { isCoordinatorsMarker } from '@barnabas/protocol';
 import type { BatchHeader, StoredRecord } from '@barnabas/protocol';
 import { scanIfValid } from '../format/sliced-decoding.js';
 import type { LogConfig } from '../api/log-config.js';
@@ -29,6 +29,10 @@ import { CorruptEntry, batchOf, batchStart } from '../storage/stored-batches.js'
 import { afterPass, tombstonesEndAt, truncatedTo } from '../checkpoints/cleaner-checkpoint.js';
 import type { CleanerCheckpoint } from '../checkpoints/cleaner-checkpoint.js';
 import { planCompaction } from './compaction-plan.js';
+import { deadlineOf, earlier, isPending } from './delayed-deadline.js';
+import type { Deadline } from './delayed-deadline.js';
+import { expiryTime } from '../api/cleanup-time.js';
+import type { CleanupTime } from '../api/cleanup-time.js';
 import type { KeyMap } from '../api/key-map.js';
 import { mergeSmallSegments, storeSummaries } from './segment-merger.js';
 import { SegmentRewriter } from './segment-rewriter.js';
@@ -78,14 +82,14 @@ interface Job {
 interface DelayedHold {
   /** Everything else below this offset has been compacted. */
   readonly compactedTo: number;
-  readonly untilMs: number;
+  readonly deadline: Deadline;
 }
 
 /** The lowest offsets of the records that a pass kept only temporarily. */
 interface RetainedOffsets {
   tombstoneAt: number;
   delayedAt: number;
-  delayedUntilMs: number;
+  deadline: Deadline | undefined;
 }
 
 /** The rules of one rewrite. */
@@ -137,7 +141,7 @@ export class LogCompaction {
 
   plan(input: CompactionInput): CompactionPlan | undefined {
     const hold = this.#hold;
-    const isHeld = hold !== undefined && input.now < hold.untilMs;
+    const isHeld = hold !== undefined && isPending(hold.deadline, input);
     const startOffset = this.parts.localStartOffset();
     const view = {
       closed: this.parts.state().segments.closed,
@@ -184,9 +188,13 @@ export class LogCompaction {
   }
 
   /** Removes all but the delayed records from segments that retention would otherwise delete. False if it did not finish. */
-  async pruneSegments(segments: readonly SegmentSummary[], now: number, permit: DestructionPermit): Promise<boolean> {
+  async pruneSegments(
+    segments: readonly SegmentSummary[],
+    time: CleanupTime,
+    permit: DestructionPermit,
+  ): Promise<boolean> {
     const job = this.#newJob({ pace: () => Promise.resolve() });
-    const retains = (record: StoredRecord): boolean => keptUntilMs(record) > now;
+    const retains = (record: StoredRecord): boolean => isPending(deadlineOf(record), time);
     return (await this.#exclusively(() => this.#rewrite(segments, { permit, retains }, job))) === true;
   }
 
@@ -213,7 +221,7 @@ export class LogCompaction {
   }
 
   async #execute(plan: CompactionPlan, options: CompactOptions, job: Job): Promise<void> {
-    if (this.#hold !== undefined && options.now >= this.#hold.untilMs) this.#hold = undefined;
+    if (this.#hold !== undefined && !isPending(this.#hold.deadline, options)) this.#hold = undefined;
     if (plan.from === plan.to) await this.#expireTombstones(options, job);
     for (let from = plan.from; from < plan.to; job.totals.passes++) {
       const to = await this.#readKeys({ from, to: plan.to }, options.keys, job);
@@ -263,11 +271,9 @@ export class LogCompaction {
     return this.parts.runSerialized(async () => {
       if (job.isOver()) return false;
       const endOffset = this.#hold === undefined ? Math.min(to, kept.delayedAt) : this.cleanedTo;
-      const untilMs = Math.min(kept.delayedUntilMs, this.#hold?.untilMs ?? Infinity);
-      if (untilMs !== Infinity) this.#hold = { compactedTo: to, untilMs };
-      await this.#remember(
-        afterPass(this.checkpoint, { endOffset, atMs: options.timestampMs ?? options.now }, kept.tombstoneAt),
-      );
+      const deadline = earlier(kept.deadline, this.#hold?.deadline);
+      if (deadline !== undefined) this.#hold = { compactedTo: to, deadline };
+      await this.#remember(afterPass(this.checkpoint, { endOffset, atMs: options.now }, kept.tombstoneAt));
       return true;
     });
   }
@@ -291,12 +297,13 @@ export class LogCompaction {
    * Tombstones below this offset may be removed. An earlier, synced pass has removed the records that they delete, so a
    * crash cannot bring those back.
    */
-  #tombstonesEnd({ now, followersEndOffset }: CompactionInput): number {
+  #tombstonesEnd(input: CompactionInput): number {
     const { state, config, localStartOffset } = this.parts;
     // A tombstone may delete a record in tiered storage, which compaction cannot remove.
     if (localStartOffset() > state().logStartOffset) return 0;
-    const expiredTo = tombstonesEndAt(this.checkpoint, now, config().deleteRetentionMs);
-    return Math.min(expiredTo, followersEndOffset?.() ?? Infinity);
+    const { deleteRetentionMs } = config();
+    const expiredTo = tombstonesEndAt(this.checkpoint, expiryTime(input, deleteRetentionMs), deleteRetentionMs);
+    return Math.min(expiredTo, input.followersEndOffset?.() ?? Infinity);
   }
 
   /** Builds the filter for the records below `to`. */
@@ -306,7 +313,7 @@ export class LogCompaction {
     permit: DestructionPermit,
     keys?: KeyMap,
   ): { rules: Rules; kept: RetainedOffsets } {
-    const kept: RetainedOffsets = { tombstoneAt: Infinity, delayedAt: Infinity, delayedUntilMs: Infinity };
+    const kept: RetainedOffsets = { tombstoneAt: Infinity, delayedAt: Infinity, deadline: undefined };
     const tombstonesEnd = this.#tombstonesEnd(input);
     const expires = (offset: number): boolean => {
       if (offset >= tombstonesEnd) return false;
@@ -323,10 +330,10 @@ export class LogCompaction {
       if (offset >= to) return true;
       const isObsolete = key === null || (keys?.get(key) ?? -1) > offset;
       if (!isObsolete && value !== null) return true;
-      const untilMs = keptUntilMs(record);
-      if (untilMs > input.now) {
+      const deadline = deadlineOf(record);
+      if (isPending(deadline, input)) {
         kept.delayedAt = Math.min(kept.delayedAt, offset);
-        kept.delayedUntilMs = Math.min(kept.delayedUntilMs, untilMs);
+        kept.deadline = earlier(kept.deadline, deadline);
         return true;
       }
       if (isObsolete || expires(offset)) return false;

@@ -5,7 +5,6 @@
  */
 import {
   ConcurrencyLimit,
-  DAY_MS,
   decideDestruction,
   DISPOSABLE,
   expiryNow,
@@ -59,6 +58,7 @@ type TryRemove = (reason: DestructionReason) => boolean;
 /** Keeps the time in a name a safe integer. */
 const MAX_KEEP_MS = 9e14;
 const RECHECK_MS = 1000;
+const MAX_WAIT_MS = 300_000;
 /** Far longer than a controller needs to notice a dead broker. */
 const REVIEW_MS = 60_000;
 
@@ -117,7 +117,7 @@ export class DeletedLogs {
     if (isStray) {
       const until = files.options.clock.now() + options.keepMs;
       const location = await this.#rename(stored, strayName(log, until));
-      return this.#addStray({ ...id, location, until }, options.laterReason);
+      return this.#addStray({ ...id, location, until }, options.keepMs, options.laterReason);
     }
     if (permit === undefined) return this.#moveAside(stored);
     const location = await this.#rename(stored, deletedName(log));
@@ -282,13 +282,13 @@ export class DeletedLogs {
     if (keepMs === undefined) return this.setAside.copy(log, fromOffset);
     const until = this.files.options.clock.now() + Math.min(keepMs, MAX_KEEP_MS);
     const location = await this.setAside.copy(log, fromOffset, until);
-    this.#expireCopy(log, location, until);
+    this.#expireCopy(log, location, until, keepMs);
     return location;
   }
 
-  #expireCopy(log: LogId, location: string, until: number): void {
+  #expireCopy(log: LogId, location: string, until: number, keepMs = Infinity): void {
     const id = partitionDataId(log);
-    this.#expire(log, until, (reason) => {
+    this.#expire(log, { until, keepMs }, (reason) => {
       const decision = this.rule.decide({ kind: 'records', name: location, id }, reason);
       if (decision.verdict !== 'destroy') return false;
       void this.#removals.run(async () => {
@@ -376,25 +376,26 @@ export class DeletedLogs {
     }
   }
 
-  #addStray(stray: StrayLog, laterReason?: () => DestructionReason): void {
+  #addStray(stray: StrayLog, keepMs = Infinity, laterReason?: () => DestructionReason): void {
     const locations = this.#strays.get(partitionDataId(stray)) ?? new Set<string>();
     this.#strays.set(partitionDataId(stray), locations.add(stray.location));
     if (!isSetAside(this.#nameAt(stray.location)))
-      this.#expire(stray, stray.until, (reason) => this.#tryRemove(stray, reason));
+      this.#expire(stray, { until: stray.until, keepMs }, (reason) => this.#tryRemove(stray, reason));
     if (laterReason !== undefined) this.#after(REVIEW_MS, () => this.#tryRemove(stray, laterReason()));
   }
 
-  /** Each timer waits at most a day, because the clock may be adjusted and timer delays are limited. */
-  #expire(log: LogId, until: number, tryRemove: TryRemove, minDelayMs = 0): void {
+  /** Each timer waits at most MAX_WAIT_MS, because the clock or its settings may change. `keepMs` is not stored. */
+  #expire(log: LogId, expiry: { until: number; keepMs: number }, tryRemove: TryRemove, minDelayMs = 0): void {
+    const { until, keepMs } = expiry;
     if (this.#isClosed) return;
     this.#expiring.set(tryRemove, log.topicId);
     const { clock } = this.files.options;
     const leftMs = Math.max(minDelayMs, until - clock.now());
-    this.#after(Math.min(leftMs, DAY_MS), () => {
+    this.#after(Math.min(leftMs, MAX_WAIT_MS), () => {
       if (!this.#expiring.delete(tryRemove)) return;
       const policy = 'barnabas.log.stray.delete.delay.ms';
-      const reason = { kind: 'retention-time', policy, expiresAtMs: until, nowMs: expiryNow(clock) } as const;
-      if (!tryRemove(reason)) this.#expire(log, until, tryRemove, Math.max(RECHECK_MS, 2 * minDelayMs));
+      const reason = { kind: 'retention-time', policy, expiresAtMs: until, nowMs: expiryNow(clock, keepMs) } as const;
+      if (!tryRemove(reason)) this.#expire(log, expiry, tryRemove, Math.max(RECHECK_MS, 2 * minDelayMs));
     });
   }
 

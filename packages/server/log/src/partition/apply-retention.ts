@@ -1,6 +1,7 @@
 /** One run of retention on an open log: closes the active segment, moves the log start, and prunes around delayed records. */
 import { requestedBelow } from '../storage/log-destruction.js';
 import { isDueToClose } from '../retention/retention.js';
+import type { CleanupTime } from '../api/cleanup-time.js';
 import type { RetentionInput, RetentionResult } from '../api/partition-log.js';
 import { segmentEndEntry } from '../state/segment-end.js';
 import type { SegmentSummary } from '../state/segments.js';
@@ -12,13 +13,12 @@ export async function applyRetention(log: LogParts, input: RetentionInput): Prom
   const { pruneFrom, pruneTo, ...result } = await log.start.applyRetention(input);
   await storeExpiry(log);
   log.keys.current?.logStartMoved();
-  await prune(log, pruneFrom, Math.min(pruneTo, log.lastStableOffset(input.highWatermark)), input.now);
+  await prune(log, pruneFrom, Math.min(pruneTo, log.lastStableOffset(input.highWatermark)), input);
   return result;
 }
 
 export async function closeSegmentIfDue(log: LogParts, input: RetentionInput): Promise<void> {
-  // `now` is 0 while the clock is suspect.
-  if (input.now > 0) log.state.segments.correctAppendTimes(input.now);
+  log.state.segments.correctAppendTimes(input.now);
   const isDue = (): boolean => isDueToClose(log.state.segments.active, log.rollConfig, input);
   if (isDue()) await log.runExclusive(async () => (isDue() ? log.closeSegment() : undefined));
 }
@@ -52,13 +52,13 @@ async function removeExpiredFromLastEnd({ state, writer, environment: { storage 
 }
 
 /** Segments of a tiered log are not rewritten. */
-async function prune(log: LogParts, from: number, to: number, now: number): Promise<void> {
+async function prune(log: LogParts, from: number, to: number, time: CleanupTime): Promise<void> {
   const { segments } = log.state;
   if (to <= from || log.tier.isUsed || log.config.remoteStorageEnable === true) return;
   const isDue = (segment: SegmentSummary): boolean =>
-    segment.endOffset > from && segment.endOffset <= to && !log.delayed.isPruned(segment, now);
+    segment.endOffset > from && segment.endOffset <= to && !log.delayed.isPruned(segment, time);
   const due = segments.closed.filter(isDue);
   if (due.length === 0) return;
   const permit = requestedBelow(log, 'retention', to);
-  if (await log.compaction.pruneSegments(due, now, permit)) log.delayed.markPruned(due);
+  if (await log.compaction.pruneSegments(due, time, permit)) log.delayed.markPruned(due);
 }

@@ -240,7 +240,7 @@ async function replay(
     if (state.logEndOffset === offset) break;
     if (state.logEndOffset < (boundary ?? 0)) continue;
     state.transactions.committed(state.logEndOffset);
-    state.producers.expire(clock.now(), limits.producerIdExpirationMs, state.transactions);
+    state.producers.expire({ now: clock.now(), expiry: clock }, limits.producerIdExpirationMs, state.transactions);
     for (const one of state.closeSegment().transactions?.aborted ?? []) aborted.push(one);
   }
   const { logStartOffset, closed: segments, epochs, producers, transactions } = state.snapshot();

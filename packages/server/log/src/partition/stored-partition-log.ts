@@ -568,7 +568,7 @@ export class StoredPartitionLog implements PartitionLog, LogParts {
   expireProducers(now: number): void {
     const { producers, transactions } = this.state;
     producers.expire(
-      Math.min(now, this.environment.clock.expiryNow?.() ?? now),
+      { now, expiry: this.environment.clock },
       this.environment.limits.producerIdExpirationMs,
       transactions,
     );

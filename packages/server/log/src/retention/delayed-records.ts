@@ -8,9 +8,11 @@
 import { BarnabasError, DELIVER_AT_HEADER, keptUntilMs, readBatchHeader } from '@barnabas/protocol';
 import type { StoredRecord } from '@barnabas/protocol';
 import { tryScanBatch } from '../format/sliced-decoding.js';
+import { expiryTime } from '../api/cleanup-time.js';
+import type { CleanupTime } from '../api/cleanup-time.js';
 import type { LogConfig } from '../api/log-config.js';
 import type { LogState } from '../state/log-state.js';
-import { isEmptied, retainedFrom } from './retention.js';
+import { holdsRecords, isEmptied, retainedFrom } from './retention.js';
 import type { SegmentContent } from './retention.js';
 import type { ReadRequest, ReadResult, RetentionInput } from '../api/partition-log.js';
 import type { SegmentSummary } from '../state/segments.js';
@@ -45,7 +47,7 @@ export class DelayedRecords {
     for (const endOffset of this.#prunedEndOffsets) if (!ends.has(endOffset)) this.#prunedEndOffsets.delete(endOffset);
     for (;;) {
       const { unknown } = retainedFrom(this.parts.state().view, this.parts.config(), input, (one) => this.in(one));
-      const content = unknown === undefined ? undefined : await this.#read(unknown, input.now);
+      const content = unknown === undefined ? undefined : await this.#read(unknown, expiryTime(input, Infinity));
       if (unknown === undefined || content === undefined) return;
       this.#known.set(unknown, content);
     }
@@ -71,9 +73,10 @@ export class DelayedRecords {
   }
 
   /** Whether the segment has nothing to remove, because it is empty or has only delayed records. */
-  isPruned(segment: SegmentSummary, now: number): boolean {
+  isPruned(segment: SegmentSummary, time: CleanupTime): boolean {
     if (segment.recordCount === 0 || isEmptied(segment)) return true;
-    return this.#prunedEndOffsets.has(segment.endOffset) && (this.in(segment)?.keptUntilMs ?? Infinity) > now;
+    const content = this.in(segment);
+    return this.#prunedEndOffsets.has(segment.endOffset) && (content === undefined || holdsRecords(content, time));
   }
 
   markPruned(segments: readonly SegmentSummary[]): void {
@@ -82,7 +85,7 @@ export class DelayedRecords {
 
   /** Returns undefined if the log was truncated in the meantime. */
   async #read(segment: SegmentSummary, now: number): Promise<SegmentContent | undefined> {
-    const content = { latestMs: -1, keptUntilMs: -1 };
+    const content = { latestMs: -1, keptUntilMs: -1, keptForMs: 0 };
     return (await this.#forEach(segment, (batch) => add(this.parts.timers, content, batch, now))) ? content : undefined;
   }
 
@@ -113,7 +116,7 @@ function isWaiting(record: StoredRecord, now: number): boolean {
 
 async function add(
   timers: Slicing,
-  content: { latestMs: number; keptUntilMs: number },
+  content: { latestMs: number; keptUntilMs: number; keptForMs: number },
   batch: Buffer,
   now: number,
 ): Promise<void> {
@@ -126,7 +129,9 @@ async function add(
   const found = { ...content };
   const isValid = await tryScanBatch(timers, batch, (record) => {
     found.latestMs = Math.max(found.latestMs, record.timestamp);
-    found.keptUntilMs = Math.max(found.keptUntilMs, keptUntilMs(record));
+    const untilMs = keptUntilMs(record);
+    found.keptUntilMs = Math.max(found.keptUntilMs, untilMs);
+    if (untilMs !== -1) found.keptForMs = Math.max(found.keptForMs, untilMs - record.timestamp);
   });
   if (isValid) Object.assign(content, found);
 }

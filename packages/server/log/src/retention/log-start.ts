@@ -71,7 +71,7 @@ export class LogStart {
     const { runSerialized, state, config, contentOf, producerIdExpirationMs } = this.parts;
     return runSerialized(async () => {
       const log = state();
-      log.producers.expire(input.now, producerIdExpirationMs, log.transactions);
+      log.producers.expire(input, producerIdExpirationMs, log.transactions);
       const { startOffset, pruneTo } = retainedFrom(log.view, config(), input, contentOf, this.parts.destruction);
       if (input.isFollower !== true) log.moveLogStart(startOffset);
       // Compare with the durable offset: a queued deletion may have advanced the log start without persisting it.

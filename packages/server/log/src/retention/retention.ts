@@ -9,6 +9,8 @@
  * (pruning), so a delayed record retains nothing but itself.
  */
 import type { DestructionPermit, DestructionReason } from '@barnabas/common';
+import { expiryTime } from '../api/cleanup-time.js';
+import type { CleanupTime } from '../api/cleanup-time.js';
 import type { LogConfig } from '../api/log-config.js';
 import { firstWriteMs, lastWriteMs } from '../state/segments.js';
 import type { ActiveSegment, SegmentSummary } from '../state/segments.js';
@@ -24,6 +26,8 @@ export interface SegmentContent {
   readonly latestMs: number;
   /** The latest retention deadline of a delayed record, or -1 if there is none. */
   readonly keptUntilMs: number;
+  /** The longest time from the timestamp of a delayed record to its retention deadline. */
+  readonly keptForMs: number;
 }
 
 export interface Retained {
@@ -53,16 +57,17 @@ export function retainedFrom(
   let end = logStartOffset;
   let isHeld = false;
   let bytes = view.sizeInBytes;
+  const expiryMs = expiryTime(input, config.retentionMs);
   for (const segment of view.closed) {
     if (segment.endOffset > end) {
       if (segment.endOffset > input.highWatermark) break;
       const content = contentOf(segment);
       const hasLimit = config.retentionMs !== -1 || isSurplus(segment, config, bytes);
-      if (hasLimit && segment.maxTimestamp > input.now && content === undefined) {
+      if (hasLimit && content === undefined && mayHoldRecords(segment, input)) {
         return { startOffset: start, pruneTo: end, unknown: segment };
       }
       const writtenMs = lastWriteMs({ ...segment, maxTimestamp: content?.latestMs ?? segment.maxTimestamp }, input.now);
-      const isOld = isExpired(writtenMs, config.retentionMs, input.now);
+      const isOld = isExpired(writtenMs, config.retentionMs, expiryMs);
       if (!isOld && !isEmptied(segment) && !isSurplus(segment, config, bytes)) {
         // A segment of markers or empty batches is deleted together with the next one that expires.
         if (segment.recordCount !== 0) break;
@@ -74,7 +79,7 @@ export function retainedFrom(
             kind: 'retention-time',
             policy: 'retention.ms',
             expiresAtMs: writtenMs + config.retentionMs,
-            nowMs: input.now,
+            nowMs: expiryMs,
           }
         : {
             kind: 'retention-size',
@@ -86,10 +91,20 @@ export function retainedFrom(
     }
     bytes -= segment.sizeInBytes;
     end = Math.max(end, segment.endOffset);
-    isHeld ||= segment.endOffset > start && (contentOf(segment)?.keptUntilMs ?? -1) > input.now;
+    isHeld ||= segment.endOffset > start && holdsRecords(contentOf(segment), input);
     if (!isHeld) start = end;
   }
   return { startOffset: start, pruneTo: end, unknown: undefined };
+}
+
+/** Whether the segment's largest timestamp could be the retention deadline of a delayed record, and has not passed. */
+function mayHoldRecords(segment: SegmentSummary, input: RetentionInput): boolean {
+  return segment.maxTimestamp > expiryTime(input, segment.maxTimestamp - firstWriteMs(segment, input.now));
+}
+
+/** Whether a scanned segment has a delayed record that must be kept. */
+export function holdsRecords(content: SegmentContent | undefined, time: CleanupTime): boolean {
+  return content !== undefined && content.keptUntilMs > expiryTime(time, content.keptForMs);
 }
 
 /** The segment had records, and compaction or pruning has removed all of them. */
@@ -111,7 +126,7 @@ export function localRetainedFrom(
     const { endOffset, sizeInBytes } = segment;
     if (endOffset <= start) continue;
     // Delayed records can be read from tiered storage like any others.
-    const isOld = isExpired(lastWriteMs(segment, input.now), localRetentionMs, input.now);
+    const isOld = isExpired(lastWriteMs(segment, input.now), localRetentionMs, expiryTime(input, localRetentionMs));
     const isSurplus = localRetentionBytes >= 0 && bytes - sizeInBytes >= localRetentionBytes;
     if ((!isOld && !isSurplus) || endOffset > input.highWatermark) break;
     bytes -= sizeInBytes;

@@ -18,6 +18,8 @@ import {
   isCoordinatorsMarker,
   isRequestProducer,
 } from '@barnabas/protocol';
+import { expiryTime } from '../api/cleanup-time.js';
+import type { CleanupTime } from '../api/cleanup-time.js';
 import type { BatchHeader } from '@barnabas/protocol';
 
 /** Kafka's limit of requests in flight for an idempotent producer. */
@@ -125,10 +127,13 @@ export class ProducerStates {
   }
 
   /** Expires inactive producers, except those with an open transaction. */
-  expire(now: number, expirationMs: number, transactions?: OpenTransactions): void {
+  expire(time: CleanupTime, expirationMs: number, transactions?: OpenTransactions): void {
+    const [requestsBeforeMs, othersBeforeMs] = [Math.min(expirationMs, REQUEST_MEMORY_MS), expirationMs].map(
+      (lifetimeMs) => expiryTime(time, lifetimeMs) - lifetimeMs,
+    ) as [number, number];
     for (const [producerId, entry] of this.#entries) {
-      const retentionMs = isRequestProducer(producerId) ? Math.min(expirationMs, REQUEST_MEMORY_MS) : expirationMs;
-      if (now - entry.lastSeenMs < retentionMs || transactions?.isOpen(producerId) === true) continue;
+      const beforeMs = isRequestProducer(producerId) ? requestsBeforeMs : othersBeforeMs;
+      if (entry.lastSeenMs > beforeMs || transactions?.isOpen(producerId) === true) continue;
       this.#remove(entry);
     }
   }

@@ -75,6 +75,12 @@ export function effectiveBrokerRate(
   return dynamicBrokerConfig.parseValue(key, firstValue(brokerValues(image, key, broker)));
 }
 
+/** A broker's effective barnabas.clock.trust.delay.ms. */
+export function clockTrustDelayMs(image: MetadataImage, broker = anyBroker): number {
+  const key = 'barnabas.clock.trust.delay.ms';
+  return dynamicBrokerConfig.parseValue(key, firstValue(brokerValues(image, key, broker)));
+}
+
 /** A broker's directories that accept no new logs. ALL_LOG_DIRS means all of them. */
 export function cordonedLogDirs(image: MetadataImage, broker = anyBroker): readonly string[] {
   return dynamicBrokerConfig.parseValue(

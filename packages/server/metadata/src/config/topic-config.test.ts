@@ -14,6 +14,7 @@ import { internal } from '@barnabas/protocol';
 import {
   brokerSynonyms,
   dynamicBrokerConfig,
+  clockKeys,
   cordonKeys,
   loggingKeys,
   replicationThrottleKeys,
@@ -80,7 +81,7 @@ test('each topic key has a dynamic broker key with the same type and default', (
     const synonym = brokerSynonyms[key as keyof typeof brokerSynonyms];
     expect(brokerKeys.get(synonym)).toMatchObject({ type, defaultValue, allowed, dynamic: true });
   }
-  const brokerOnlyKeys = Object.keys({ ...replicationThrottleKeys, ...loggingKeys, ...cordonKeys });
+  const brokerOnlyKeys = Object.keys({ ...replicationThrottleKeys, ...loggingKeys, ...cordonKeys, ...clockKeys });
   expect(brokerKeys.size).toBe(topicConfig.names.size + brokerOnlyKeys.length);
   for (const key of brokerOnlyKeys) expect(brokerKeys.get(key)).toMatchObject({ dynamic: true });
 });

@@ -261,12 +261,22 @@ export const cordonKeys = {
   }),
 } as const satisfies ConfigKeys;
 
+/** Protects data from a clock that is ahead. See docs/protocols/destruction.md. */
+export const clockKeys = {
+  'barnabas.clock.trust.delay.ms': key(long({ min: 0 }), {
+    default: 86_400_000,
+    dynamic: true,
+    doc: 'How long a broker must run after its clock has jumped forward, or after a shutdown of the cluster, before older data expires by the new time. 0 trusts the clock at once, as Kafka does.',
+  }),
+} as const satisfies ConfigKeys;
+
 /** The broker keys that can be changed at runtime. */
 export const dynamicBrokerConfig = defineConfig({
   ...topicDefaultKeys,
   ...replicationThrottleKeys,
   ...loggingKeys,
   ...cordonKeys,
+  ...clockKeys,
 });
 
 export type LogLevelSetting = ValuesOf<typeof loggingKeys>['log.level'];

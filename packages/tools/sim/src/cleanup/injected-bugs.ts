@@ -38,13 +38,10 @@ function withTier(log: PartitionLog, overrides: Partial<LogTier>): Partial<Parti
 
 export const CLEANUP_BUGS: readonly ClusterBug[] = [
   {
-    name: 'clocks-not-compared',
-    description: "a broker ignores the other nodes' clocks, and so trusts one that was wrong when it started",
+    name: 'expiry-by-the-median',
+    description: "retention trusts the cluster's time, which is wrong if most clocks are",
     caughtBy: ['clock'],
-    onReceive: ({ message }) =>
-      typeof message === 'object' && message !== null && 'clocks' in message
-        ? { ...message, clocks: undefined }
-        : message,
+    logs: eachLog((log) => ({ applyRetention: (input) => log.applyRetention({ ...input, expiry: {} }) })),
   },
   {
     name: 'missed-tombstone',

@@ -41,14 +41,11 @@ const FAULTS: ReadonlySet<ClusterFault> = new Set([
   'election',
 ] as const);
 
-/** Brokers that share a machine must know that (docs/protocols/destruction.md). A controller need not. */
+/** Nodes on one machine share a clock. */
 function placeRoles(rng: Rng, brokers: number): Pick<ClusterPlan, 'machines' | 'areMachinesNamed'> {
-  const areMachinesNamed = rng.chance(0.5);
-  const ids = Array.from({ length: brokers }, (_, index) => index + 1);
-  const places = ids.map((id) => [`broker-${id}`, `machine-${areMachinesNamed ? rng.between(1, 4) : id}`] as const);
-  const machines = { ...Object.fromEntries(places), 'controller-1': `machine-${rng.between(1, 5)}` };
-  // Nothing can correct the clock of the only machine.
-  return new Set(Object.values(machines)).size > 1 ? { machines, areMachinesNamed } : placeRoles(rng, brokers);
+  const names = ['controller-1', ...Array.from({ length: brokers }, (_, index) => `broker-${index + 1}`)];
+  const machines = Object.fromEntries(names.map((name) => [name, `machine-${rng.between(1, 4)}`]));
+  return { machines, areMachinesNamed: rng.chance(0.5) };
 }
 
 export function planCleanup(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {

@@ -36,6 +36,7 @@ export const cleanupScenario: Scenario = {
     'outages of the remote store': 10,
     'wrong clocks': 10,
     'wrong clocks that nodes share': 2,
+    'wrong clocks on most nodes': 2,
   },
   run: (options: RunOptions) => run('cleanup', options, () => new CleanupRun(options)),
 };

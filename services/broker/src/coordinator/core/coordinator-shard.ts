@@ -13,6 +13,7 @@
  *        be lost
  *   SH5  call `tick` at `wakeAt`
  */
+import type { Clock } from '@barnabas/common';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
 
 /** The current time on both clocks. */
@@ -21,13 +22,15 @@ export interface Now {
   readonly monotonicMs: number;
   /** For timestamps that are persisted. */
   readonly wallMs: number;
-  /** The time by which stored state expires (`expiryNow`). Defaults to `wallMs`. */
-  readonly expiryMs?: number;
+  /** The time by which stored state with a given lifetime expires (`expiryNow`). Defaults to `wallMs`. */
+  readonly expiry?: Pick<Clock, 'expiryNow'>;
 }
 
-/** Whether state from `sinceMs` has outlived its retention. It never has while the clock is not trusted. */
+/** Whether state from `sinceMs` has outlived its retention. */
 export function hasExpired(sinceMs: number, retentionMs: number, now: Now): boolean {
-  return (now.expiryMs ?? now.wallMs) - sinceMs >= retentionMs;
+  return (
+    now.wallMs - sinceMs >= retentionMs && (now.expiry?.expiryNow?.(retentionMs) ?? now.wallMs) - sinceMs >= retentionMs
+  );
 }
 
 /** `Extra` is additional data that a shard returns to its runtime along with the response. */

@@ -153,8 +153,8 @@ test('allocates a new producer id when the epoch is exhausted', () => {
 test('does not expire a transactional id while the clock is not trusted', () => {
   init();
   wallMs += SETTINGS.idExpirationMs;
-  expect(core.tick({ wallMs, monotonicMs: 1e9, expiryMs: 0 })).toEqual([]);
-  expect(core.tick({ wallMs, monotonicMs: 2e9, expiryMs: wallMs })).toHaveLength(1);
+  expect(core.tick({ wallMs, monotonicMs: 1e9, expiry: { expiryNow: () => 0 } })).toEqual([]);
+  expect(core.tick({ wallMs, monotonicMs: 2e9, expiry: { expiryNow: () => wallMs } })).toHaveLength(1);
 });
 
 test('expires an idle transactional id, but not while a transaction is open', () => {

@@ -254,7 +254,7 @@ describe('committed offsets', () => {
     const coordinator = createCoordinator(1, { settings: { offsetsRetentionMs: 3_600_000 } });
     commit(coordinator, new TestMember(coordinator, 'one'), 0, 9, nonMember);
     coordinator.advance(8_000_000);
-    coordinator.now = { ...coordinator.now, expiryMs: 0 };
+    coordinator.now = { ...coordinator.now, expiry: { expiryNow: () => 0 } };
     coordinator.tick();
     expect(committedOffset(coordinator, 0)).toBe(9);
     coordinator.advance(8_000_000);

@@ -11,7 +11,7 @@ barnabas_bytes_rejected_total{topic} counter Bytes of rejected produce entries (
 barnabas_client_metrics{metric,client_id,instance} gauge Latest values that clients pushed to this node, by metric name, client id and client instance id.
 barnabas_client_metrics_clients gauge Clients that push their metrics to this node.
 barnabas_client_metrics_left_out gauge Client metrics pushes dropped because the node was at capacity.
-barnabas_clock_suspect gauge 1 while the broker's system clock has jumped or differs from the cluster's, which suspends time-based deletion.
+barnabas_clock_suspect gauge 1 while the broker's system clock has jumped or differs from the cluster's.
 barnabas_connect_connectors{state} gauge Connectors by state, reported by the leader worker (connector-count).
 barnabas_connect_dead_letters_total{connector,task} counter Records written to dead letter queue topics (deadletterqueue-produce-requests).
 barnabas_connect_offset_commit_failures_total{connector,task} counter Failed offset commits (offset-commit-failure-percentage).

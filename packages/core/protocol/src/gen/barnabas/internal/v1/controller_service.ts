@@ -161,8 +161,16 @@ export interface BrokerHeartbeatRequest {
   timeMs?:
     | number
     | undefined;
-  /** The system clock has jumped or was outvoted, and has not been confirmed since. Absent: false. */
+  /** The system clock has jumped, and has not agreed with the cluster's time since. Absent: false. */
   hasClockJumped?:
+    | boolean
+    | undefined;
+  /** The history of the broker's clock. It has no readings if the broker's disk was empty. Absent from earlier releases. */
+  clockHistory?:
+    | ClockHistory
+    | undefined;
+  /** The broker has just started, or waits for a history. Absent: false. */
+  wantHistory?:
     | boolean
     | undefined;
   /** The disks that are not responsive. Absent if there are none, or if the broker does not report this. */
@@ -260,6 +268,10 @@ export interface BrokerHeartbeatResponse {
   /** The clocks with which the broker compares its own. Absent if the request has no time_ms. */
   clocks?:
     | OtherClocks
+    | undefined;
+  /** The history with which the broker continues. Absent without want_history, and if the controller knows none. */
+  clockHistory?:
+    | ClockHistory
     | undefined;
   /** The metadata log lacks records that the broker has applied: the broker must restart. Absent: false. */
   isMetadataOlder?: boolean | undefined;
@@ -665,9 +677,9 @@ export interface GatewayHeartbeatResponse {
   partial: boolean;
 }
 
-/** The system clocks of the active controller and of the other brokers. */
+/** The clocks with which a broker compares its own. */
 export interface OtherClocks {
-  /** One for each machine, except the broker's own. */
+  /** The cluster's time twice, which outvotes the broker's clock, or one other clock, which can only confirm or dispute it. */
   readings: ClockReading[];
   /** The number of brokers whose first heartbeat to this controller is expected soon. */
   awaited: number;
@@ -679,8 +691,24 @@ export interface ClockReading {
   nodeId: number;
   /** Its time at the moment of the response, in milliseconds since the Unix epoch. */
   timeMs: number;
-  /** The clock has jumped or was outvoted, so it neither confirms nor outvotes another. Absent: false. */
+  /** The clock has jumped, so it counts only if all clocks have. Absent: false. */
   hasJumped?: boolean | undefined;
+}
+
+/** The readings of a broker's clock by which its data expires. */
+export interface ClockHistory {
+  /** Increases with each new reading. */
+  revision: number;
+  /** Oldest first. The last one is the current reading. */
+  readings: PastReading[];
+}
+
+/** A reading of a clock, continued by the time that has been measured since. */
+export interface PastReading {
+  /** The continued time, in milliseconds since the Unix epoch. */
+  timeMs: number;
+  /** The broker's running time since the next reading replaced this one, in milliseconds. */
+  ageMs: number;
 }
 
 /** The disks of a broker. */
@@ -1296,6 +1324,8 @@ function createBaseBrokerHeartbeatRequest(): BrokerHeartbeatRequest {
     disks: undefined,
     timeMs: undefined,
     hasClockJumped: undefined,
+    clockHistory: undefined,
+    wantHistory: undefined,
     stalledDisks: undefined,
     internalTopics: undefined,
   };
@@ -1341,6 +1371,12 @@ export const BrokerHeartbeatRequest = {
     }
     if (message.hasClockJumped !== undefined) {
       writer.uint32(328).bool(message.hasClockJumped);
+    }
+    if (message.clockHistory !== undefined) {
+      ClockHistory.encode(message.clockHistory, writer.uint32(338).fork()).ldelim();
+    }
+    if (message.wantHistory !== undefined) {
+      writer.uint32(344).bool(message.wantHistory);
     }
     if (message.stalledDisks !== undefined) {
       StalledDisks.encode(message.stalledDisks, writer.uint32(402).fork()).ldelim();
@@ -1449,6 +1485,20 @@ export const BrokerHeartbeatRequest = {
 
           message.hasClockJumped = reader.bool();
           continue;
+        case 42:
+          if (tag !== 338) {
+            break;
+          }
+
+          message.clockHistory = ClockHistory.decode(reader, reader.uint32());
+          continue;
+        case 43:
+          if (tag !== 344) {
+            break;
+          }
+
+          message.wantHistory = reader.bool();
+          continue;
         case 50:
           if (tag !== 402) {
             break;
@@ -1496,6 +1546,10 @@ export const BrokerHeartbeatRequest = {
       : undefined;
     message.timeMs = object.timeMs ?? undefined;
     message.hasClockJumped = object.hasClockJumped ?? undefined;
+    message.clockHistory = (object.clockHistory !== undefined && object.clockHistory !== null)
+      ? ClockHistory.fromPartial(object.clockHistory)
+      : undefined;
+    message.wantHistory = object.wantHistory ?? undefined;
     message.stalledDisks = (object.stalledDisks !== undefined && object.stalledDisks !== null)
       ? StalledDisks.fromPartial(object.stalledDisks)
       : undefined;
@@ -1996,6 +2050,7 @@ function createBaseBrokerHeartbeatResponse(): BrokerHeartbeatResponse {
     metadataOffset: undefined,
     fullTenants: undefined,
     clocks: undefined,
+    clockHistory: undefined,
     isMetadataOlder: undefined,
   };
 }
@@ -2019,6 +2074,9 @@ export const BrokerHeartbeatResponse = {
     }
     if (message.clocks !== undefined) {
       OtherClocks.encode(message.clocks, writer.uint32(322).fork()).ldelim();
+    }
+    if (message.clockHistory !== undefined) {
+      ClockHistory.encode(message.clockHistory, writer.uint32(330).fork()).ldelim();
     }
     if (message.isMetadataOlder !== undefined) {
       writer.uint32(48).bool(message.isMetadataOlder);
@@ -2075,6 +2133,13 @@ export const BrokerHeartbeatResponse = {
 
           message.clocks = OtherClocks.decode(reader, reader.uint32());
           continue;
+        case 41:
+          if (tag !== 330) {
+            break;
+          }
+
+          message.clockHistory = ClockHistory.decode(reader, reader.uint32());
+          continue;
         case 6:
           if (tag !== 48) {
             break;
@@ -2105,6 +2170,9 @@ export const BrokerHeartbeatResponse = {
       : undefined;
     message.clocks = (object.clocks !== undefined && object.clocks !== null)
       ? OtherClocks.fromPartial(object.clocks)
+      : undefined;
+    message.clockHistory = (object.clockHistory !== undefined && object.clockHistory !== null)
+      ? ClockHistory.fromPartial(object.clockHistory)
       : undefined;
     message.isMetadataOlder = object.isMetadataOlder ?? undefined;
     return message;
@@ -4590,6 +4658,118 @@ export const ClockReading = {
     message.nodeId = object.nodeId ?? 0;
     message.timeMs = object.timeMs ?? 0;
     message.hasJumped = object.hasJumped ?? undefined;
+    return message;
+  },
+};
+
+function createBaseClockHistory(): ClockHistory {
+  return { revision: 0, readings: [] };
+}
+
+export const ClockHistory = {
+  encode(message: ClockHistory, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.revision !== 0) {
+      writer.uint32(8).int64(message.revision);
+    }
+    for (const v of message.readings) {
+      PastReading.encode(v!, writer.uint32(18).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ClockHistory {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseClockHistory();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.revision = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 18) {
+            break;
+          }
+
+          message.readings.push(PastReading.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ClockHistory>): ClockHistory {
+    return ClockHistory.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ClockHistory>): ClockHistory {
+    const message = createBaseClockHistory();
+    message.revision = object.revision ?? 0;
+    message.readings = object.readings?.map((e) => PastReading.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBasePastReading(): PastReading {
+  return { timeMs: 0, ageMs: 0 };
+}
+
+export const PastReading = {
+  encode(message: PastReading, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    if (message.timeMs !== 0) {
+      writer.uint32(8).int64(message.timeMs);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(16).int64(message.ageMs);
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): PastReading {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBasePastReading();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 8) {
+            break;
+          }
+
+          message.timeMs = longToNumber(reader.int64() as Long);
+          continue;
+        case 2:
+          if (tag !== 16) {
+            break;
+          }
+
+          message.ageMs = longToNumber(reader.int64() as Long);
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<PastReading>): PastReading {
+    return PastReading.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PastReading>): PastReading {
+    const message = createBasePastReading();
+    message.timeMs = object.timeMs ?? 0;
+    message.ageMs = object.ageMs ?? 0;
     return message;
   },
 };
