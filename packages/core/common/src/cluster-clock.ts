@@ -61,7 +61,7 @@ export class ClusterClock implements Clock {
     const own = this.options.clock.now();
     const continued = Math.floor(this.#origin + this.monotonic());
     if (clocksAgree(own, continued)) return own;
-    this.#warn("System clock has jumped; using the cluster's time", own - continued);
+    this.#warn('System clock has jumped', own - continued);
     return continued;
   }
 
@@ -89,8 +89,7 @@ export class ClusterClock implements Clock {
     const own = this.options.clock.now();
     const agrees = clocksAgree(own, clusterMs);
     this.#origin = (agrees ? own : clusterMs) - this.monotonic();
-    if (!agrees)
-      return this.#warn("System clock differs from the cluster's; using the cluster's time", own - clusterMs);
+    if (!agrees) return this.#warn("System clock differs from the cluster's", own - clusterMs);
     this.#systemOrigin = this.#origin;
     if (this.isSuspect) return this.#warn('System clock is ahead of the only other clock', this.#disputedMs);
     if (this.#hasWarned) this.options.logger.info("System clock agrees with the cluster's again");
@@ -102,7 +101,7 @@ export class ClusterClock implements Clock {
     this.#hasWarned = true;
     this.options.logger.warn(message, {
       aheadMs: Math.round(aheadMs),
-      action: 'correct the system time, and check its synchronization (NTP); no restart is needed',
+      action: 'check the time and its synchronization (NTP) on this machine and the others; no restart is needed',
     });
   }
 }
