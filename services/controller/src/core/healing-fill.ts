@@ -45,6 +45,21 @@ export class FillMoves {
     return undefined;
   }
 
+  /** The replicas after the move. If the preferred leader leaves, a broker that leads too little succeeds it. */
+  targetOf({ partitionRef, from, to }: FillMove): readonly number[] {
+    const { replicas } = partitionRef.partition;
+    const target = replicas.map((id) => (id === from ? to : id));
+    if (from !== replicas[0]) return target;
+    const surplusOf = (id: number): number => this.#surplusOf(id, replicas.length);
+    const leader = target.reduce((best, id) => (surplusOf(id) + replicas.length <= surplusOf(best) ? id : best));
+    return [leader, ...target.filter((id) => id !== leader)];
+  }
+
+  /** Zero if the broker leads one of every `factor` partitions that it has. Each further leadership adds `factor`. */
+  #surplusOf(id: number, factor: number): number {
+    return this.layout.leadersOf(id) * factor - this.layout.countOf(id);
+  }
+
   #moveFor(to: number, underfilled: readonly number[]): FillMove | undefined {
     for (const share of [MIN_DONOR_SHARE, 0]) {
       const donors = this.#donorsFor(to, share);
@@ -89,17 +104,18 @@ export class FillMoves {
     partitions: readonly PartitionAt[],
   ): FillMove | undefined {
     const { layout } = this;
-    const leadersOf = (id: number): number => this.image.topics.index.ofBroker(id).preferred;
     const held = new Map<string, number>();
     for (const { topic, partition } of partitions)
       if (partition.replicas.includes(to)) held.set(topic.id, (held.get(topic.id) ?? 0) + 1);
     let best: { readonly move: FillMove; readonly rank: readonly number[] } | undefined;
     for (const partitionRef of partitions) {
       const { replicas } = partitionRef.partition;
-      const lacksLeaders = leadersOf(to) * replicas.length < layout.countOf(to);
+      const surplusOf = (id: number): number => this.#surplusOf(id, replicas.length);
       for (const from of replicas) {
         if (!donors.has(from)) continue;
-        const upsetsLeaders = (from === replicas[0]) !== lacksLeaders;
+        const least = Math.min(surplusOf(to), ...replicas.filter((id) => id !== from).map(surplusOf));
+        const hasSpareLeaders = surplusOf(from) - least >= replicas.length - 1;
+        const upsetsLeaders = (from === replicas[0]) !== hasSpareLeaders;
         const rank = [-layout.countOf(from), Number(upsetsLeaders), held.get(partitionRef.topic.id) ?? 0];
         if (best !== undefined && compareRanks(rank, best.rank) >= 0) continue;
         const isNear = layout.ring.levelOf(to, replicas, from) <= level;

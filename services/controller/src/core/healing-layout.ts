@@ -32,6 +32,8 @@ export class HealingLayout {
   readonly #openDomains: readonly number[];
   /** The changes of this step to the brokers' replica counts. */
   readonly #counts = new Map<number, number>();
+  /** The same for their preferred leaderships. */
+  readonly #leaderCounts = new Map<number, number>();
   readonly #incomingBytes = new Map<number, number>();
   /** Brokers that have an offline replica, and so may have a failing disk. */
   readonly #suspect = new Set<number>();
@@ -61,6 +63,11 @@ export class HealingLayout {
     return replicas - removing + (this.#counts.get(brokerId) ?? 0);
   }
 
+  /** The number of partitions whose preferred leader the broker is once all reassignments have completed. */
+  leadersOf(brokerId: number): number {
+    return this.image.topics.index.ofBroker(brokerId).preferred + (this.#leaderCounts.get(brokerId) ?? 0);
+  }
+
   /** 0 for a log that is not among the largest of its disk. */
   sizeOf(partitionRef: PartitionAt): number {
     const key = keyOf(partitionRef);
@@ -74,6 +81,8 @@ export class HealingLayout {
   retarget(before: readonly number[], after: readonly number[]): void {
     for (const id of before) add(this.#counts, id, -1);
     for (const id of after) add(this.#counts, id, 1);
+    for (const id of before.slice(0, 1)) add(this.#leaderCounts, id, -1);
+    for (const id of after.slice(0, 1)) add(this.#leaderCounts, id, 1);
   }
 
   /** Accounts for the space that a move will take, or has taken since the last disk report. */

@@ -437,7 +437,7 @@ class Step {
       const move = this.#hasSlot() ? moves.next(underfilled) : undefined;
       if (move === undefined) return;
       if (underfilled.includes(move.to)) this.#filling.add(move.to);
-      this.#start(move.partitionRef, replaceReplica(move.partitionRef, move.from, move.to), 'fill');
+      this.#start(move.partitionRef, moves.targetOf(move), 'fill');
     }
   }
 
