@@ -16,6 +16,7 @@ import { DEFAULT_LOG_LIMITS } from '../api/log-limits.js';
 import { logMetrics } from '../storage/log-metrics.js';
 import type { LogMetrics } from '../storage/log-metrics.js';
 import { LogOpener } from '../partition/log-opener.js';
+import { TierInspector } from '../partition/tier-inspector.js';
 import { DirectoryRepairs } from '../repair/directory-repairs.js';
 import { StateCheckpointer } from '../checkpoints/state-checkpointer.js';
 import { closedLog, rethrowFor } from '../storage/storage-errors.js';
@@ -84,6 +85,7 @@ export class StoredLogManager {
   readonly #producerMemory: ProducerMemory;
   readonly #keyMemory: ShrinkableMemory;
   readonly #opener: LogOpener;
+  readonly #tierInspector: TierInspector;
   readonly #metrics: LogMetrics;
   #checkpointTimer: Timer | undefined;
   #closed = false;
@@ -115,6 +117,7 @@ export class StoredLogManager {
       logAt: (location) => this.#logAt(location),
       quietMs: this.#limits.checkpointIntervalMs / STATE_ROUNDS_PER_INTERVAL,
     });
+    this.#tierInspector = new TierInspector(options);
     this.#opener = new LogOpener(files);
     this.repairs = new DirectoryRepairs(files, (id) => {
       this.#checkOpen();
@@ -150,9 +153,7 @@ export class StoredLogManager {
       this.files.checkOwned(partition);
       const log = this.log(partition);
       if (log?.offline !== undefined) throw log.offline;
-      const { timers, logger, remote } = this.options;
-      const tier = isTiered ? { timers, logger, remote } : undefined;
-      return log?.summary() ?? this.#opener.inspect(partition, leaderEpoch, tier);
+      return log?.summary() ?? this.#opener.inspect(partition, leaderEpoch, isTiered ? this.#tierInspector : undefined);
     });
   }
 

@@ -13,8 +13,8 @@ import type { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
 import { StoredPartitionLog } from './stored-partition-log.js';
 import type { LogEnvironment } from './log-parts.js';
-import { fillGapsFromTier, findGapsInTier, recoverFromTier } from './recover-from-tier.js';
-import type { TierAccess } from './recover-from-tier.js';
+import { excludeRejectedObjects, fillGapsFromTier, recoverFromTier } from './recover-from-tier.js';
+import type { TierInspector } from './tier-inspector.js';
 import type { LogSummary } from '../api/partition-log.js';
 import type { OpenLogOptions } from '../api/manager-options.js';
 import type { LogId, TopicPartition } from '../api/topic-partition.js';
@@ -82,7 +82,7 @@ export class LogOpener {
   }
 
   /** Reads a closed log without repairing it. Throws KAFKA_STORAGE_ERROR if the disk fails. */
-  async inspect(log: TopicPartition, leaderEpoch: number, tier?: TierAccess): Promise<LogSummary> {
+  async inspect(log: TopicPartition, leaderEpoch: number, tier?: TierInspector): Promise<LogSummary> {
     try {
       const expected = await this.#expected(log);
       const isStored = (await this.directory.find(log)) !== undefined;
@@ -92,8 +92,7 @@ export class LogOpener {
         : scanLog(undefined, options));
       const journalKeys = this.directory.journal.pendingKeyBounds(this.directory.locationOf(log));
       const summary = summaryOf(expected, scan, journalKeys);
-      if (tier === undefined) return summary;
-      return { ...summary, tieredGaps: await findGapsInTier(log, tier, scan) };
+      return (await tier?.inspect({ log, scan, options, summary })) ?? summary;
     } catch (error) {
       throw error instanceof StoreError ? failedStorage(log, error) : error;
     }
@@ -249,6 +248,8 @@ export class LogOpener {
       await fillGapsFromTier(partition, { ...environment, storage }, scan, permit);
       scan = await scanLog(storage, { ...repair(), localStartOffset });
     }
+    if (config.remoteStorageEnable === true)
+      scan = await excludeRejectedObjects(partition, environment, scan, options.leaderEpoch ?? 0);
     if (hasDamageFrom(scan, Math.max(scan.endOffset, repair().committedTo))) await beforeLosingEnd();
     const lost = await repairLog(storage, scan, { ...repair(), localStartOffset }, permit, accept);
     // The batches that fill a gap may have the epoch of a truncated run.
@@ -286,7 +287,8 @@ async function readDatabase(
       await verifyLastSegment(storage, Math.max(logStartOffset, localStartOffset));
     if (options.acceptLoss !== true && highWatermark > 0 && expected.doubt !== undefined)
       await verifyFirstBatch(storage, Math.max(logStartOffset, localStartOffset));
-    const found = await recover(storage, logStartOffset, environment.clock.now());
+    const tier = { log: partition, remote: environment.remote, localStartOffset };
+    const found = await recover(storage, logStartOffset, environment.clock.now(), tier);
     // A checkpoint that no longer matches the files, as in a copied directory, still shows what had expired.
     if (expected.state !== undefined) found.state.restoreProducerAges(LogState.from(expected.state.state));
     const startOffset = Math.max(found.state.logStartOffset, localStartOffset);

@@ -84,7 +84,7 @@ function modifyAndRecover(
 ): Promise<void> {
   return log.runExclusive(async () => {
     log.isTruncating = true;
-    const { storage, clock, mayUseStateCheckpoints } = log.environment;
+    const { storage, clock, remote, mayUseStateCheckpoints } = log.environment;
     // Even without a journal: an earlier run may have had one.
     if (mayUseStateCheckpoints()) await storage.checkpoint({ state: undefined });
     await log.writer.whileIdle(async () => {
@@ -92,7 +92,8 @@ function modifyAndRecover(
       const endBefore = log.state.logEndOffset;
       await log.reader.changing(async () => {
         await change(storage);
-        const recovered = await recover(storage, newStart ?? log.state.logStartOffset, clock.now());
+        const tier = { log, remote, localStartOffset: log.tier.localStartOffset };
+        const recovered = await recover(storage, newStart ?? log.state.logStartOffset, clock.now(), tier);
         if (recovered.defect !== undefined) throw recovered.defect.error;
         await storage.recordTruncation(runsFrom(log.state, recovered.state.logEndOffset));
         assert(log.state.logEndOffset === endBefore, 'nothing may be appended during truncation');

@@ -1,11 +1,22 @@
 /** After an accepted loss, a log serves the records that only tiered storage still has. */
-import { present } from '@barnabas/common';
+import { deferred, present } from '@barnabas/common';
 import { MemoryObjects } from '@barnabas/store';
+import fc from 'fast-check';
 import { DEFAULT_LOG_CONFIG } from '../index.js';
 import type { PartitionLog } from '../index.js';
 import { OFFSETS_PER_EPOCH } from '../recovery/log-losses.js';
 import { decodeKey } from '../format/keys.js';
-import { batchOf, markerOf, ORDERS, ORDERS_LOCATION, permitFor, readAll, valuesOf, World } from '../test-support.js';
+import {
+  batchOf,
+  markerOf,
+  ORDERS,
+  ORDERS_LOCATION,
+  permitFor,
+  readAll,
+  turn,
+  valuesOf,
+  World,
+} from '../test-support.js';
 
 const CONFIG = { ...DEFAULT_LOG_CONFIG, segmentBytes: 300, remoteStorageEnable: true, localRetentionBytes: 0 };
 const EPOCH = 9;
@@ -114,6 +125,55 @@ test('an inspection relies on no object if the topic is no longer tiered, or the
   expect(await inspect()).toEqual(['1-2,7-8', '']);
 });
 
+test.each([0, 7])('an inspection of a disk with %i records reports the end that tiered storage has', async (kept) => {
+  const old = await lost.open(CONFIG);
+  await fill(old, 10, 1);
+  await fill(old, 10, 2);
+  const endOffset = await upload(old);
+  if (kept > 0) await fill(await world.open(CONFIG), kept, 1);
+  await world.stop();
+  const summary = await (await world.manager()).inspectLog(ORDERS, CONFIG, EPOCH);
+  const gaps = [{ fromOffset: kept, toOffset: endOffset }];
+  expect(summary).toMatchObject({ logEndOffset: endOffset, gaps, tieredGaps: gaps, isEndKnown: false });
+  expect(summary.epochs.at(-1)?.leaderEpoch).toBe(2);
+});
+
+describe('the inspections of many partitions', () => {
+  let requests: (() => void)[];
+  let inspections: Promise<unknown>;
+  beforeEach(async () => {
+    requests = [];
+    jest.spyOn(objects, 'list').mockImplementation(() => {
+      const { promise, resolve } = deferred<[]>();
+      requests.push(() => resolve([]));
+      return promise;
+    });
+    const logs = await world.manager();
+    const partitions = Array.from({ length: 40 }, (_, partition) => ({ ...ORDERS, partition }));
+    inspections = Promise.all(partitions.map((partition) => logs.inspectLog(partition, CONFIG, EPOCH)));
+    for (let turns = 0; turns < 20; turns++) await turn();
+  });
+
+  test('take turns at a slow store, and all finish', async () => {
+    for (let round = 0; round < 5; round++) {
+      expect(requests).toHaveLength(8);
+      world.time.advance(2_000);
+      for (const respond of requests.splice(0)) respond();
+      await turn();
+    }
+    await inspections;
+    expect(world.warnings).toEqual([]);
+  });
+
+  test('give up on a hung store together, and send it no further request', async () => {
+    world.time.advance(6_000);
+    await inspections;
+    for (const respond of requests) respond();
+    await turn();
+    expect([requests.length, world.warnings.length]).toEqual([8, 40]);
+  });
+});
+
 test('damaged local batches are restored from their objects', async () => {
   const values = await damageBatches([2, 3, 4, 7]);
   const recovered = await acceptLoss();
@@ -206,6 +266,123 @@ test('a damaged segment end is restored only from a complete set of the log’s 
   for (const [name, body] of [...own].slice(1)) objects.objects.set(name, body);
   await expect(acceptLoss()).rejects.toThrow('is corrupt');
   for (const [name, body] of own) objects.objects.set(name, body);
+  expect(await readAll(await acceptLoss())).toEqual(values);
+});
+
+describe.each(['written', 'adopted'])('a damaged link in the chain of %s tiered segments', (origin) => {
+  async function damageLinks(how: 'damaged' | 'missing'): Promise<string[]> {
+    const config = { ...CONFIG, segmentBytes: 1 };
+    const leader = await (origin === 'written' ? world : lost).open(config);
+    const values = await fill(leader, 300, 1);
+    const tieredTo = await upload(leader);
+    if (origin === 'adopted') {
+      const follower = await world.open(config);
+      const remotePart = (await leader.tier?.describeRemotePart())?.bytes;
+      await follower.truncateFullyAndStartAt(tieredTo, permitFor(follower), { compactedTo: 0, remotePart });
+    }
+    const links = origin === 'written' ? [172, 44] : [256, 128];
+    await (how === 'damaged' ? damageEnds(links) : damageEnds([], links));
+    return origin === 'written' ? values : values.slice(0, tieredTo);
+  }
+
+  test.each(['damaged', 'missing'] as const)('does not keep the log offline if it is %s', async (how) => {
+    const values = await damageLinks(how);
+    // A log that has written its own segment ends opens without tiered storage.
+    if (origin === 'written') objects.failure = 'the network is down';
+    const log = await world.open(CONFIG);
+    objects.failure = undefined;
+    expect(await readAll(log)).toEqual(values);
+    await log.truncateTo(290, permitFor(log));
+    expect(await readAll(log)).toEqual(values.slice(0, 290));
+  });
+});
+
+/** Corrupts the batches and segment ends in the range, as a bad sector does. */
+function damageRange(from: number, to: number, includesEnds: boolean): void {
+  const disk = present(world.memory.disk(ORDERS_LOCATION), 'the log');
+  for (const { key } of disk.written.range({ chunkBytes: 1 })) {
+    const { offset = -1, kind } = decodeKey(key) ?? {};
+    const isHit = kind === 'segmentEnd' ? includesEnds && from < offset && offset <= to : from <= offset && offset < to;
+    if (isHit) disk.corrupt(key, (value) => value.fill(7, value.length - 6));
+  }
+}
+
+const segmentBytes = fc.constantFrom(100, 200, 300, 500, 10_000);
+const elections = fc.record({
+  shared: fc.integer({ min: 0, max: 6 }),
+  replaced: fc.integer({ min: 1, max: 8 }),
+  current: fc.integer({ min: 1, max: 8 }),
+  oldSegmentBytes: segmentBytes,
+  newSegmentBytes: segmentBytes,
+  uploads: fc.constantFrom('nothing', 'closed segments', 'everything'),
+  damagedFrom: fc.nat(13),
+  damaged: fc.integer({ min: 1, max: 14 }),
+  includesEnds: fc.boolean(),
+});
+
+test('BRP5: neither a repair nor a later read returns a record that an unclean election has replaced', async () => {
+  await fc.assert(
+    fc.asyncProperty(elections, async ({ shared, replaced, current, damagedFrom, damaged, ...plan }) => {
+      objects = new MemoryObjects();
+      lost = new World({ objects });
+      world = new World({ objects, limits: { tailCacheBytes: 0 } });
+      const config = { ...CONFIG, segmentBytes: plan.oldSegmentBytes, localRetentionBytes: -1 };
+      await fill(await lost.open(config), shared + replaced, 1);
+      await upload(await lost.reopen(config));
+      const elected = await world.open({ ...config, segmentBytes: plan.newSegmentBytes });
+      const values = await fill(elected, shared, 1);
+      await elected.setLosses([{ leaderEpoch: 2, offset: shared }]);
+      values.push(...(await fill(elected, current, 2)));
+      if (plan.uploads === 'closed segments') await upload(elected);
+      if (plan.uploads === 'everything') await upload(await world.reopen(config));
+      world.crash();
+      const from = damagedFrom % values.length;
+      damageRange(from, from + damaged, plan.includesEnds);
+
+      const log = await acceptLoss();
+      const found = await readAll(log);
+      // Without a later segment end, a tiered batch may be impossible to tell from a replaced one.
+      const isRestored = plan.uploads === 'everything' && !plan.includesEnds;
+      const kept = values.filter((_, offset) => isRestored || offset < from || offset >= from + damaged);
+      expect(found).toEqual(values.filter((value) => found.includes(value)));
+      expect(found).toEqual(expect.arrayContaining(kept));
+      found.push(...(await fill(log, 4, EPOCH)));
+      await upload(log);
+      expect(log.tier?.localStartOffset).toBeGreaterThan(values.length);
+      expect(await readAll(await world.reopen(CONFIG))).toEqual(found);
+    }),
+    { numRuns: 400, seed: 1 },
+  );
+});
+
+test('a lost disk recovers the latest history, however its objects overlap those of a replaced one', async () => {
+  await fc.assert(
+    fc.asyncProperty(elections, async ({ shared, replaced, current, oldSegmentBytes, newSegmentBytes }) => {
+      objects = new MemoryObjects();
+      world = new World({ objects });
+      const lead = async (bytes: number, ...counts: number[]): Promise<string[]> => {
+        const [leader, values] = [new World({ objects }), [] as string[]];
+        const log = await leader.open({ ...CONFIG, segmentBytes: bytes });
+        for (const [at, count] of counts.entries()) values.push(...(await fill(log, count, at + 1)));
+        await upload(await leader.reopen(CONFIG));
+        return values;
+      };
+      await lead(oldSegmentBytes, shared + replaced);
+      const values = await lead(newSegmentBytes, shared, current);
+      expect(await readAll(await acceptLoss())).toEqual(values);
+    }),
+    { numRuns: 300, seed: 1 },
+  );
+});
+
+test('an object whose last batch is in a gap is used once a later object proves its epoch', async () => {
+  const old = await lost.open(CONFIG);
+  const log = await world.open({ ...CONFIG, segmentBytes: 10_000 });
+  for (const one of [old, log]) await fill(one, 4, 1).then(() => fill(one, 6, 2));
+  const values = await readAll(log);
+  await upload(old);
+  world.crash();
+  damageRange(2, 6, false);
   expect(await readAll(await acceptLoss())).toEqual(values);
 });
 

@@ -4,7 +4,7 @@
  * Gaps within the local files, and the damaged ends of tiered segments, are restored from the objects too.
  * An interrupted recovery can be repeated. Protocol: docs/protocols/partition-log.md, section 10.
  */
-import { deferred, formatPartition, InvariantError, partitionDataId } from '@barnabas/common';
+import { formatPartition, partitionDataId } from '@barnabas/common';
 import type { DestructionPermit } from '@barnabas/common';
 import { BarnabasError, readBatchHeader, toBarnabasError } from '@barnabas/protocol';
 import { outcomeOf } from '../state/log-transactions.js';
@@ -18,17 +18,13 @@ import { fitCopy } from '../repair/fit-copy.js';
 import { writePatch } from '../storage/stored-ranges.js';
 import type { Patch } from '../storage/stored-ranges.js';
 import type { LogEnvironment } from './log-parts.js';
-import type { OffsetRange } from '../api/partition-log.js';
+import { epochsExcluding, findContinuation } from './tiered-history.js';
 import type { RemoteSegment, RemoteSegments } from '../api/tiered-storage.js';
 import type { TopicPartition } from '../api/topic-partition.js';
 import { segmentEndsOf } from '../tier/tiered-log-state.js';
 import type { RemotePart } from '../tier/tiered-log-state.js';
 
-export type TierAccess = Pick<LogEnvironment, 'remote' | 'timers' | 'logger'>;
-
 const READ_BYTES = 4 * 1024 * 1024;
-/** The time limit keeps a slow store from blocking the election of a replica that does not need it. */
-const MAX_INSPECTION_MS = 3_000;
 
 /** Returns the local log start offset. `isStored` is false if the log has no directory. */
 export async function recoverFromTier(
@@ -47,15 +43,14 @@ export async function recoverFromTier(
   if (objects.length === 0) return localStartOffset;
   const local = await scanLog(isStored ? storage : undefined, options);
   await restoreSegmentEnds(log, remote, objects, local, environment, options).catch(fail);
-  if (objects.every(({ endOffset }) => endOffset <= local.endOffset)) return localStartOffset;
-
-  logger.info('Reading tiered storage to recover a partition log', { partition, objects: objects.length });
-  const part = await replay(remote, objects, environment).catch(fail);
+  const continuation = await findContinuation(remote, objects, local, options).catch(fail);
+  if (continuation.length > 0)
+    logger.info('Reading tiered storage to recover a partition log', { partition, objects: continuation.length });
+  const part = await replay(remote, continuation, environment).catch(fail);
   const endOffset = part.segments.at(-1)?.endOffset ?? 0;
   const span = { baseOffset: Math.max(logStartOffset, localStartOffset), endOffset: local.endOffset };
   const copies = [{ holder: 'tiered storage', id: partitionDataId(log), startOffset: part.logStartOffset, endOffset }];
-  const hasSameHistory = local.epochs.at(-1)?.leaderEpoch === new LeaderEpochs(part.epochs).epochAt(span.endOffset - 1);
-  const mayReplace = endOffset > local.endOffset && (span.baseOffset >= span.endOffset || hasSameHistory);
+  const mayReplace = endOffset > 0 && endOffset >= local.endOffset;
   const permit = mayReplace
     ? new LogDestruction(log, rule).permit(span, { kind: 'held-elsewhere', copies })
     : undefined;
@@ -145,69 +140,51 @@ export async function fillGapsFromTier(
   permit: DestructionPermit,
 ): Promise<void> {
   if (remote === undefined) return;
-  for await (const patch of patchesOf(log, remote, scan)) await writePatch(storage, patch, permit);
+  const objects = await remote.segments(log).catch(failureOf(log));
+  for await (const patch of patchesOf(log, remote, objects, scan)) await writePatch(storage, patch, permit);
 }
 
-/** Returns the ranges that `fillGapsFromTier` would restore, as far as they can be read in time. Changes nothing. */
-export async function findGapsInTier(
+/** Returns the scan with epochs for its gaps and its lost end that match none of the rejected objects. */
+export async function excludeRejectedObjects(
   log: TopicPartition,
-  { remote, timers, logger }: TierAccess,
+  { remote }: LogEnvironment,
   scan: LogScan,
-): Promise<OffsetRange[]> {
-  const found: OffsetRange[] = [];
-  if (remote === undefined || scan.gaps.length === 0) return found;
-  const partition = formatPartition(log);
-  const timeout = deferred<undefined>();
-  const timer = timers.after(MAX_INSPECTION_MS, () => timeout.resolve(undefined));
-  const patches = patchesOf(log, remote, scan);
-  try {
-    for (;;) {
-      const next = await Promise.race([patches.next(), timeout.promise]);
-      if (next === undefined) {
-        logger.warn(`Stopped reading the damaged records of a log from tiered storage after ${MAX_INSPECTION_MS} ms`, {
-          partition,
-          action: 'preview an unclean election before you run it; it counts the unread records as lost',
-        });
-      }
-      if (next === undefined || next.done === true) break;
-      found.push({ fromOffset: next.value.fromOffset, toOffset: next.value.toOffset });
-    }
-  } catch (error) {
-    if (error instanceof InvariantError) throw error;
-    logger.warn('Failed to read the damaged records of a log from tiered storage', {
-      partition,
-      error,
-      action: 'repair tiered storage and restart this broker, or an unclean election may prefer another replica',
-    });
-  } finally {
-    timer.cancel();
-  }
-  return found;
+  leaderEpoch: number,
+): Promise<LogScan> {
+  const objects = (await remote?.segments(log).catch(failureOf(log))) ?? [];
+  return { ...scan, epochs: epochsExcluding(objects, scan, leaderEpoch) };
 }
 
-/** Yields consecutive patches from the start of each gap, in order. */
-async function* patchesOf(log: TopicPartition, remote: RemoteSegments, scan: LogScan): AsyncGenerator<Patch, void> {
-  const fail = failureOf(log);
+/** Yields the patches of the last object first, because its batches can prove that earlier objects match the log. */
+export async function* patchesOf(
+  log: TopicPartition,
+  remote: RemoteSegments,
+  objects: readonly RemoteSegment[],
+  scan: LogScan,
+): AsyncGenerator<Patch, void> {
   const epochs = new LeaderEpochs(scan.epochs);
-  const objects = (await remote.segments(log).catch(fail))
-    .filter(
-      ({ endOffset, leaderEpoch }) => endOffset <= scan.endOffset && epochs.epochAt(endOffset - 1) === leaderEpoch,
-    )
-    .sort((a, b) => b.endOffset - a.endOffset);
+  const provenEnds = new Map(scan.provenEnds);
+  const isProven = (leaderEpoch: number, endOffset: number): boolean => endOffset <= (provenEnds.get(leaderEpoch) ?? 0);
   const history = { compactedTo: 0, tombstonesExpiredTo: 0, losses: [] };
   // The scan cannot see an epoch that starts within a gap.
   const hasEpoch = (offset: number, leaderEpoch: number): boolean => leaderEpoch >= (epochs.epochAt(offset) ?? 0);
-  for (const { fromOffset: startOffset, toOffset } of scan.gaps) {
-    for (let next = startOffset; next < toOffset; ) {
-      const fromOffset = next;
-      const object = objects.find(({ baseOffset, endOffset }) => baseOffset <= fromOffset && fromOffset < endOffset);
-      const batches = object === undefined ? [] : await remote.read(object, fromOffset, READ_BYTES).catch(fail);
-      const own = { ...history, fromOffset, toOffset, startOffset: -1, hasEpoch };
-      const patch = fitCopy(own, { ...history, batches, isSetAside: false });
-      if (patch === undefined) break;
-      yield patch;
-      next = patch.toOffset;
+  let coveredFrom = Infinity;
+  for (const object of objects.toSorted((a, b) => b.endOffset - a.endOffset)) {
+    if (!isProven(object.leaderEpoch, object.endOffset)) continue;
+    for (const gap of scan.gaps) {
+      const toOffset = Math.min(gap.toOffset, object.endOffset, coveredFrom);
+      for (let fromOffset = Math.max(gap.fromOffset, object.baseOffset); fromOffset < toOffset; ) {
+        const batches = await remote.read(object, fromOffset, READ_BYTES).catch(failureOf(log));
+        const own = { ...history, fromOffset, toOffset, startOffset: -1, hasEpoch };
+        const patch = fitCopy(own, { ...history, batches, isSetAside: false });
+        if (patch === undefined) break;
+        for (const { partitionLeaderEpoch, lastOffset } of patch.batches.map(({ header }) => header))
+          if (!isProven(partitionLeaderEpoch, lastOffset + 1)) provenEnds.set(partitionLeaderEpoch, lastOffset + 1);
+        yield patch;
+        fromOffset = patch.toOffset;
+      }
     }
+    coveredFrom = Math.min(coveredFrom, object.baseOffset);
   }
 }
 

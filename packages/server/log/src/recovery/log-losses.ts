@@ -60,6 +60,7 @@ export function repairOf(checkpoint: Expected, options: OpenLogOptions, isStored
     localStartOffset,
     skippedOffsets,
     truncated: checkpoint.truncated,
+    losses: checkpoint.losses,
     maxLeaderEpoch: options.leaderEpoch ?? Infinity,
   };
 }

@@ -7,6 +7,7 @@ import { LogState } from '../state/log-state.js';
 import { batchOf, CorruptEntry } from '../storage/stored-batches.js';
 import type { StoredBatch } from '../storage/stored-batches.js';
 import { loadSegments } from '../storage/segment-chain.js';
+import type { TieredBatches } from '../storage/segment-chain.js';
 import type { SegmentEnd } from '../state/segment-end.js';
 import type { LogStorage } from '../storage/log-storage.js';
 import type { Defect } from './decide-recovery.js';
@@ -27,11 +28,17 @@ const KEYS_CHUNK_BYTES = 16 * 1024;
 const ONE = { limit: 1, chunkBytes: 1 };
 
 /** Stops at a gap or an invalid last batch, which a crash can leave. Throws a CorruptEntry for any other damage. */
-export async function recover(storage: LogStorage, logStartOffset: number, now: number): Promise<Recovered> {
+export async function recover(
+  storage: LogStorage,
+  logStartOffset: number,
+  now: number,
+  tier: TieredBatches,
+): Promise<Recovered> {
   const { segmentEnd, syncedTo, lastBatch, damagedSegmentEnds } = await scanTail(storage);
   const firstOffset = (await storage.read({ ...ONE, keysOnly: true }))[0]?.offset ?? 0;
   const from = segmentEnd?.offset ?? (damagedSegmentEnds.length > 0 ? firstOffset : 0);
-  const closed = segmentEnd === undefined ? [] : await loadSegments(storage, segmentEnd, firstOffset, logStartOffset);
+  const closed =
+    segmentEnd === undefined ? [] : await loadSegments(storage, segmentEnd, firstOffset, logStartOffset, tier);
   const state = LogState.at(from, segmentEnd?.end, closed);
   let recoveredBatches = 0;
   const result = (defect?: Recovered['defect']): Recovered => {

@@ -13,6 +13,7 @@ import type { LogKey } from '../format/keys.js';
 import { decodeSegmentEnd } from '../state/segment-end.js';
 import type { ForeignKey, LogEntry, LogStorage } from '../storage/log-storage.js';
 import type { EpochStart, OffsetRange } from '../api/partition-log.js';
+import type { AcceptedLoss } from '../api/repair.js';
 import { LostMarkers } from './lost-markers.js';
 import type { ReplacedMarker } from './lost-markers.js';
 import { isTruncated } from './truncated-batches.js';
@@ -25,6 +26,8 @@ export interface ScanOptions {
   readonly maxLeaderEpoch: number;
   /** Entries of these runs count as unusable. */
   readonly truncated?: readonly EpochRun[] | undefined;
+  /** The log's earlier unclean elections. */
+  readonly losses?: readonly AcceptedLoss[];
 }
 
 export interface LogScan {
@@ -32,7 +35,10 @@ export interface LogScan {
   readonly endOffset: number;
   /** The lost offsets before and between entries, in order. */
   readonly gaps: readonly OffsetRange[];
+  /** A gap counts toward the epoch before it, unless a later segment end lists its epochs. */
   readonly epochs: readonly EpochStart[];
+  /** By leader epoch: the offset that an intact batch or segment end proves it to have reached. */
+  readonly provenEnds: ReadonlyMap<number, number>;
   /** The epochs in the batches' own headers. A run may include gaps. */
   readonly storedEpochs: readonly EpochRun[];
   /** The offsets of the intact segment ends. */
@@ -70,7 +76,13 @@ export function hasDamageFrom({ unusableKeys }: LogScan, offset: number): boolea
   return unusableKeys.some((key) => key.kind !== 'foreign' && key.offset >= offset);
 }
 
+/** A copy whose batch of this epoch ends at or below the returned offset has the log's history up to that batch. */
+export function provenEndOf({ provenEnds }: LogScan, leaderEpoch: number | undefined): number {
+  return provenEnds.get(leaderEpoch ?? -1) ?? 0;
+}
+
 class Scanner {
+  readonly #provenEnds = new Map<number, number>();
   readonly #gaps: OffsetRange[] = [];
   readonly #segmentEnds: number[] = [];
   readonly #damagedSegmentEnds: number[] = [];
@@ -106,6 +118,7 @@ class Scanner {
     this.#extendRun(header);
     const leaderEpoch = await this.#epochOf(storage, header);
     if (leaderEpoch !== this.#epochs.at(-1)?.leaderEpoch) this.#epochs.push({ leaderEpoch, startOffset: offset });
+    this.#provenEnds.set(leaderEpoch, header.lastOffset + 1);
     const bytes = batch.bytes === entry.value ? undefined : batch.bytes;
     if (bytes !== undefined || leaderEpoch !== header.partitionLeaderEpoch) {
       this.#corrections.push({ ...key, leaderEpoch, bytes });
@@ -119,6 +132,7 @@ class Scanner {
       endOffset: this.#endOffset,
       gaps: toOffset > 0 ? [{ fromOffset: 0, toOffset }, ...this.#gaps] : this.#gaps,
       epochs: this.#epochs,
+      provenEnds: this.#provenEnds,
       storedEpochs: this.#storedEpochs,
       segmentEnds: this.#segmentEnds,
       damagedSegmentEnds: this.#damagedSegmentEnds,
@@ -154,6 +168,8 @@ class Scanner {
       (one) => one.leaderEpoch <= first.leaderEpoch && one.startOffset < first.startOffset,
     );
     this.#epochs = [...earlier, ...end.epochs.slice(earlier.at(-1)?.leaderEpoch === first.leaderEpoch ? 1 : 0)];
+    for (const [at, { leaderEpoch }] of end.epochs.entries())
+      this.#provenEnds.set(leaderEpoch, end.epochs[at + 1]?.startOffset ?? offset);
   }
 
   #advance(offset: number, endOffset: number): void {

@@ -11,7 +11,7 @@ import { readBatchHeader } from '@barnabas/protocol';
 import type { Checkpoints, LogCheckpoint } from '../checkpoints/checkpoints.js';
 import { LeaderEpochs } from '../state/log-state.js';
 import { CorruptEntry } from '../storage/stored-batches.js';
-import { scanLog } from '../recovery/scan-log.js';
+import { provenEndOf, scanLog } from '../recovery/scan-log.js';
 import type { LogScan, ScanOptions } from '../recovery/scan-log.js';
 import type { LogStorage } from '../storage/log-storage.js';
 import type { TopicPartition } from '../api/topic-partition.js';
@@ -99,8 +99,9 @@ async function fill(parts: ClosedRepairParts, scan: LogScan, gap: RepairRange): 
 }
 
 /**
- * If the epoch changes across a gap, only an outline shows where. Otherwise the source must have the batch after the
- * gap in the same epoch. A copy that it has set aside may have diverged, and can supply only that epoch.
+ * BRP5. If the epoch changes across a gap, only an outline or a segment end shows where. Otherwise the source must have
+ * the batch after the gap in the same epoch. A copy that it has set aside may have diverged, and can supply only that
+ * epoch.
  */
 function epochsOf(
   parts: ClosedRepairParts,
@@ -111,11 +112,11 @@ function epochsOf(
 } {
   const { log, outline, fetcher } = parts;
   const epochs = new LeaderEpochs((outline ?? scan).epochs);
-  const after = outline === undefined ? scan.epochs.find(({ startOffset }) => startOffset >= toOffset) : undefined;
-  const isAdjacent = after?.startOffset === toOffset || scan.gaps.some((gap) => gap.fromOffset === toOffset);
-  if (after === undefined || !isAdjacent) {
+  const isKnown = outline !== undefined || provenEndOf(scan, epochs.epochAt(toOffset - 1)) >= toOffset;
+  const after = scan.epochs.find(({ startOffset }) => startOffset >= toOffset);
+  if (isKnown || after === undefined) {
     return {
-      hasEpoch: (offset, epoch) => epochs.epochAt(offset) === epoch,
+      hasEpoch: (offset, epoch) => isKnown && epochs.epochAt(offset) === epoch,
       readFrom: (id, range) => fetcher.peers.read(id, log, range),
     };
   }

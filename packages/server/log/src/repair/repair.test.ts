@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { present } from '@barnabas/common';
 import { BatchBuilder, readBatchHeader } from '@barnabas/protocol';
 import { EncryptedStores, levelStoreFactory, MasterKeys, MemoryObjects, StoreError } from '@barnabas/store';
+import fc from 'fast-check';
 import { KeyMap } from '../index.js';
 import type { LogConfig, PartitionLog, RepairPeers } from '../index.js';
 import { decodeKey } from '../format/keys.js';
@@ -185,6 +186,45 @@ it('nor does it take that batch from a diverged copy that a replica has set asid
   a.world.crash();
   for (const replica of [a, b]) replica.damage(12);
   expect(await readAll(await a.open(), 12)).toEqual(['x', 'y']);
+});
+
+it('BRP5: no damage makes a log take a record from a diverged replica or copy', async () => {
+  const plans = fc.record({
+    shared: fc.nat(4),
+    current: fc.integer({ min: 1, max: 5 }),
+    segmentBytes: fc.constantFrom(100, 200, 10_000),
+    isSetAside: fc.boolean(),
+    isStopped: fc.boolean(),
+    from: fc.nat(8),
+    count: fc.integer({ min: 1, max: 9 }),
+    includesEnds: fc.boolean(),
+  });
+  await fc.assert(
+    fc.asyncProperty(plans, async ({ shared, current, segmentBytes, ...plan }) => {
+      const [a, b, c] = await replicas({ segmentBytes });
+      const values = VALUES.slice(0, shared + current);
+      for (const replica of [a, b, c]) await replica.write(values.slice(0, shared));
+      await b.write(VALUES.map(() => 'stale'));
+      if (plan.isSetAside) await (await b.world.manager()).deleteLog(TOPIC_ID, ORDERS.partition, { isDamaged: true });
+      for (const replica of [a, c]) await replica.write(values.slice(shared), 1);
+      if (plan.isStopped) await a.world.stop();
+      a.world.crash();
+      const from = plan.from % values.length;
+      const disk = present(a.world.memory.disk(ORDERS_LOCATION), 'the log');
+      for (const { key } of disk.written.range({ chunkBytes: 1 })) {
+        const { offset = -1, kind } = decodeKey(key) ?? {};
+        const last = kind === 'segmentEnd' ? (plan.includesEnds ? offset - 1 : -1) : offset;
+        if (from <= last && last < from + plan.count) disk.corrupt(key, (value) => value.fill(0x55, 20, 24));
+      }
+      const read = a.open().then((log) => readAll(log));
+      const found = await withTime([a], read).catch((error: unknown) => {
+        expect(error).toMatchObject({ facts: { corrupt: true } });
+        return values;
+      });
+      expect(found).toEqual(values);
+    }),
+    { numRuns: 500, seed: 1 },
+  );
 });
 
 it('a log stays online if it is truncated while a read waits for a repair', async () => {
