@@ -30,6 +30,8 @@ export interface UncleanOptions {
   /** Undefined if the logs have not been inspected in the partition's current state. */
   readonly logsOf: (partitionRef: PartitionAt) => InspectedLogs | undefined;
   readonly isAutomatic: boolean;
+  /** See `ChoiceOptions.skipsFailed`. */
+  readonly skipsFailed?: (partitionRef: PartitionAt) => boolean;
 }
 
 const NO_RESPONSES: UncleanOptions = { logsOf: () => new Map(), isAutomatic: false };
@@ -141,7 +143,7 @@ function electPreferred(elections: PartitionElections, partitionRef: PartitionAt
 function electUnclean(
   elections: PartitionElections,
   partitionRef: PartitionAt,
-  { logsOf, isAutomatic }: UncleanOptions,
+  { logsOf, isAutomatic, skipsFailed }: UncleanOptions,
 ): Elected {
   const { topic, partition } = partitionRef;
   const { replicas, leader } = partition;
@@ -162,6 +164,7 @@ function electUnclean(
   const choice = chooseUncleanLeader(partition, logs, {
     serves: (id) => elections.brokerStates.serves(id),
     isAutomatic,
+    skipsFailed: skipsFailed?.(partitionRef) ?? false,
   });
   const record = choice && elections.change(partitionRef, { uncleanLeader: choice });
   if (choice !== undefined && record !== undefined) return { record, loss: choice.loss };

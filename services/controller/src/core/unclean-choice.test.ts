@@ -19,6 +19,18 @@ const damaged = (fromOffset: number, toOffset: number): Log => log(100, { gaps: 
 const tiered = (fromOffset: number, toOffset: number): Log =>
   log(100, { gaps: [{ fromOffset, toOffset }], tieredGaps: [{ fromOffset, toOffset }] }, DAMAGED);
 const wiped = log(0, { isEndKnown: false }, DAMAGED);
+/** A lost disk whose first 80 records are in tiered storage. */
+const restorable = log(
+  80,
+  {
+    highWatermark: 0,
+    gaps: [{ fromOffset: 0, toOffset: 80 }],
+    tieredGaps: [{ fromOffset: 0, toOffset: 80 }],
+    epochs: [{ leaderEpoch: 0, startOffset: 79 }],
+    isEndKnown: false,
+  },
+  DAMAGED,
+);
 const newer = log(60, {
   epochs: [
     { leaderEpoch: 0, startOffset: 0 },
@@ -31,6 +43,7 @@ function choose(
   logs: readonly (Log | 'down' | 'silent')[],
   isAutomatic = false,
   state: Partial<PartitionImage> = {},
+  skipsFailed = false,
 ): string | undefined {
   const none = {
     addingReplicas: [],
@@ -42,7 +55,8 @@ function choose(
   const replicas = logs.map((_, index) => index + 1);
   const partition = { ...none, replicas, isr: [1], leader: -1, leaderEpoch: 5, partitionEpoch: 5, ...state };
   const inspected = new Map(logs.flatMap((one, index) => (typeof one === 'string' ? [] : [[index + 1, one] as const])));
-  const choice = chooseUncleanLeader(partition, inspected, { serves: (id) => logs[id - 1] !== 'down', isAutomatic });
+  const serves = (id: number): boolean => logs[id - 1] !== 'down';
+  const choice = chooseUncleanLeader(partition, inspected, { serves, isAutomatic, skipsFailed });
   if (choice === undefined) return undefined;
   const { lostOffsets, uncertainFromOffset, unaskedBrokers } = choice.loss;
   return [
@@ -60,6 +74,17 @@ test.each([
   ['a log whose gap is in tiered storage over a short one', [tiered(0, 80), log(90)], 'broker 1, loses 0-80'],
   ['a complete log over one whose gap is in tiered storage', [tiered(0, 80), log(100)], 'broker 2'],
   ['the log that needs less from tiered storage', [tiered(0, 80), tiered(10, 11)], 'broker 2, loses 10-11'],
+  [
+    'a lost disk that tiered storage restores over a short log',
+    [restorable, log(10)],
+    'broker 1, loses 0-80, unknown from 0',
+  ],
+  ['a complete log over a lost disk that tiered storage restores', [restorable, log(80)], 'broker 2, unknown from 80'],
+  [
+    'a damaged log over tiered records that it has replaced',
+    [restorable, log(60, { ...newer.summary, gaps: [{ fromOffset: 5, toOffset: 6 }] }, DAMAGED)],
+    'broker 2, loses 5-6, loses 60-80, unknown from 60',
+  ],
   ['the less damaged log', [damaged(10, 30), damaged(70, 71)], 'broker 2, loses 70-71'],
   [
     'a committed record over an uncommitted one',
@@ -81,10 +106,17 @@ test.each([
   expect(choose(logs)).toBe(expected);
 });
 
-test('an automatic election accepts damage only instead of a larger loss, and skips failed disks', () => {
+test('an automatic election accepts damage only instead of a larger loss', () => {
   expect(choose([damaged(25, 26), log(20)], true)).toBe('broker 1, loses 25-26');
   expect(choose([damaged(25, 26), 'down'], true)).toBeUndefined();
-  expect(choose([log(14, {}, FAILED), log(8)], true)).toBe('broker 2, loses 8-14');
+});
+
+test('an automatic election tries a replica with a disk error only instead of a larger loss', () => {
+  const failed = log(14, {}, FAILED);
+  expect(choose([failed, log(8)], true)).toBe('broker 1');
+  expect(choose([failed, log(14)], true)).toBe('broker 2');
+  expect(choose([failed, 'down'], true)).toBeUndefined();
+  expect(choose([failed, log(8)], true, {}, true)).toBe('broker 2, loses 8-14');
 });
 
 test('uses the metadata for brokers that cannot be asked', () => {

@@ -26,6 +26,8 @@ export interface ChoiceOptions {
   readonly serves: (brokerId: number) => boolean;
   /** unclean.leader.election.enable has caused the election, not an operator. */
   readonly isAutomatic: boolean;
+  /** Recent elections have not restored the partition, so a replica with a disk error gets no further attempt. */
+  readonly skipsFailed?: boolean;
 }
 
 interface Replica {
@@ -45,15 +47,14 @@ const MAX_LISTED_RANGES = 10;
 export function chooseUncleanLeader(
   partition: PartitionImage,
   inspected: InspectedLogs,
-  { serves, isAutomatic }: ChoiceOptions,
+  { serves, isAutomatic, skipsFailed = false }: ChoiceOptions,
 ): UncleanChoice | undefined {
   const replicas = partition.replicas.map((id) => replicaOf(partition, id, inspected.get(id)));
-  // A replica with a failed disk may fail again at once. Only an operator can decide to wait for it.
   const candidates = replicas.filter(
-    ({ id, log, isFailed }) => serves(id) && (!isFailed || (!isAutomatic && log !== undefined)),
+    ({ id, log, isFailed }) => serves(id) && (!isFailed || (!skipsFailed && log !== undefined)),
   );
-  // The setting allows electing an intact replica. A damaged one is accepted only because it loses less than that.
-  if (isAutomatic && candidates.every(({ isDamaged }) => isDamaged)) return undefined;
+  // The setting allows electing a usable replica. Another one is accepted only because it loses less than that.
+  if (isAutomatic && candidates.every(({ isDamaged, isFailed }) => isDamaged || isFailed)) return undefined;
   const logs = replicas.flatMap(({ log }) => log ?? []);
   const history = best(logs, (log) => [lastEpochOf(log), log.logEndOffset]);
   const startOffset = Math.max(0, ...logs.map(({ logStartOffset }) => logStartOffset));
@@ -65,7 +66,10 @@ export function chooseUncleanLeader(
       const isPreferred = isPartlyLost && !(isAutomatic && inspected.has(id));
       return [isPreferred ? Infinity : 0, isDamaged ? -1 : Infinity, isLastLeader];
     }
-    const endOffset = sharedEndOffset(log, history);
+    // Tiered storage cannot continue a log with records of an epoch that neither of them has.
+    const laterEpoch = history.epochs.find(({ leaderEpoch }) => leaderEpoch > lastEpochOf(log));
+    const restoredTo = log.tieredGaps.length > 0 ? (laterEpoch?.startOffset ?? Infinity) : Infinity;
+    const endOffset = Math.min(sharedEndOffset(log, history), restoredTo);
     const kept = intactOffsets(log, startOffset, endOffset);
     // Among empty logs, one that knows of its loss skips the offsets that may have been used.
     return [

@@ -53,12 +53,18 @@ const AUTOMATIC_TIMEOUT_MS = 20_000;
 const CHECK_MS = 100;
 const RECHECK_MS = 1_000;
 const MAX_AUTOMATIC_PARTITIONS = 10_000;
+/** A replica with a disk error may fail again at once. After this many elections in a row, it is skipped. */
+const MAX_REPEATED_ELECTIONS = 3;
+/** An election this long after the previous one starts a new count. */
+const REPEAT_WINDOW_MS = 10 * 60_000;
 
 export class UncleanElections {
   #stopped = new AbortController();
   #timer: Timer | undefined;
   /** The next automatic check is scheduled, or one is running. */
   #isChecking = false;
+  /** The recent elections, by topic id and partition. */
+  readonly #recent = new Map<string, { readonly count: number; readonly atMs: number }>();
 
   constructor(private readonly options: UncleanElectionsOptions) {}
 
@@ -101,16 +107,19 @@ export class UncleanElections {
     const { clock } = environment;
     const deadline = clock.monotonic() + timeoutMs;
     const inspected = await this.#inspect(request, deadline - timeoutMs / 2);
+    for (const [id, { atMs }] of this.#recent) if (clock.monotonic() - atMs > REPEAT_WINDOW_MS) this.#recent.delete(id);
     const unclean = (image: MetadataImage) => ({
       logsOf: (at: PartitionAt) => inspected.get(stateOf(image, at)),
       isAutomatic,
+      skipsFailed: ({ topic, number }: PartitionAt) =>
+        isAutomatic && (this.#recent.get(`${topic.id}/${number}`)?.count ?? 0) >= MAX_REPEATED_ELECTIONS,
     });
     const decide = inSlices(
       (image) => electionCandidates(image, request),
       this.options.sliceSize(),
       (image, slice) => {
         const decision = electLeaders(image, request, defaults, full, unclean(image), slice);
-        if (request.type === v1.ElectionType.UNCLEAN) this.#logLosses(image, decision.response);
+        if (request.type === v1.ElectionType.UNCLEAN) this.#recordLosses(image, decision.response);
         return decision;
       },
     );
@@ -118,13 +127,17 @@ export class UncleanElections {
   }
 
   /** Runs before the decision is written, because another controller may be the one that commits it. */
-  #logLosses({ topics }: MetadataImage, results: readonly v1.ElectLeadersResult[]): void {
+  #recordLosses({ topics }: MetadataImage, results: readonly v1.ElectLeadersResult[]): void {
+    const { clock, logger } = this.options.environment;
     for (const { topic, partition, leader, loss } of results) {
       if (loss === undefined) continue;
-      this.options.environment.logger.warn('Elected a leader that may be missing committed records', {
+      const topicId = topics.named(topic)?.id;
+      const id = `${topicId}/${partition}`;
+      this.#recent.set(id, { count: (this.#recent.get(id)?.count ?? 0) + 1, atMs: clock.monotonic() });
+      logger.warn('Elected a leader that may be missing committed records', {
         action: "check that the election took effect, and tell the topic's owners; replicas set the lost records aside",
         topic,
-        topicId: topics.named(topic)?.id,
+        topicId,
         partition,
         leader,
         loss,

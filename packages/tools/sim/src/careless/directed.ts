@@ -31,8 +31,8 @@ export class Director {
     await this.untilMore('records acknowledged', 3);
   }
 
-  createTopic(name: string, replicas: readonly number[]): void {
-    const topic = { name, assignments: [replicas] };
+  createTopic(name: string, replicas: readonly number[], configs: Record<string, string> = {}): void {
+    const topic = { name, assignments: [replicas], configs };
     void this.commands.run('createTopic', topic, (admin) => admin.createTopics([topic]));
   }
 
@@ -97,9 +97,34 @@ const transactionStateLost: DirectedScenario = async (director) => {
   for (let left = 15; left > 0; left--) await director.untilMore('transactions committed', 1);
 };
 
+/** The only in-sync replica goes offline after one failed write, and a lagging one returns to an automatic election. */
+const completeReplicaFailed: DirectedScenario = async (director) => {
+  const { world } = director;
+  const [leader, follower] = [director.broker(3), director.broker(2)];
+  const state = () => world.image?.topics.named('topic1')?.partitions[0];
+  const acknowledged = (): number => world.ledger.kept().filter(({ topic }) => topic === 'topic1').length;
+  director.createTopic('topic1', [3, 2], { 'unclean.leader.election.enable': 'true' });
+  await director.until('the topic has a record', () => acknowledged() > 0);
+  follower.isAbsent = true;
+  follower.stop(100);
+  await director.until('the follower has left', () => follower.isDown && state()?.isr.length === 1);
+  const shared = acknowledged();
+  await director.until('the follower lacks records', () => acknowledged() > shared + 1);
+  await director.until('a write has failed', () => {
+    if (leader.node?.driver.find('topic1', 0)?.isLogFailed === true) return true;
+    leader.disk.heal();
+    leader.disk.failNextWrite('refused');
+    return false;
+  });
+  leader.disk.heal();
+  follower.isAbsent = false;
+  await director.until('an election has run', () => world.counters.of('unclean elections') > 0);
+};
+
 /** By the name of the injected bug that each exposes. */
 export const DIRECTED_CARELESS_SCENARIOS: ReadonlyMap<string, DirectedScenario> = new Map([
   ['abort-after-lost-state', transactionStateLost],
   ['count-own-replica', recoveredAndMoved],
+  ['overlook-failed-logs', completeReplicaFailed],
   ['trust-follower-watermark', leaderRolledBack],
 ]);

@@ -3,7 +3,7 @@ import type { RecoveryPlan, RecoveryPlanOptions } from '@barnabas/controller';
 import { requestedBelow } from '@barnabas/log';
 import { emptyImage } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
-import type { internal } from '@barnabas/protocol';
+import { internal } from '@barnabas/protocol';
 import type { MemoryObjects, ObjectStore } from '@barnabas/store';
 import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import { withOverrides } from '../kernel/overrides.js';
@@ -22,12 +22,12 @@ export interface CarelessBug extends ClusterBug {
 
 /** Alters what the brokers report before an unclean election. */
 function eachSummary(
-  change: (summary: internal.LogSummary) => internal.LogSummary,
+  change: (summary: internal.LogSummary, condition: internal.LogCondition) => internal.LogSummary,
 ): NonNullable<ClusterBug['onReceive']> {
   return ({ method, isRequest, message }) => {
     if (method !== 'InspectLogs' || isRequest) return message;
     const { logs } = message as internal.InspectLogsResponse;
-    return { logs: logs.map((log) => ({ ...log, summary: log.summary && change(log.summary) })) };
+    return { logs: logs.map((log) => ({ ...log, summary: log.summary && change(log.summary, log.condition) })) };
   };
 }
 
@@ -126,6 +126,14 @@ export const CARELESS_BUGS: readonly CarelessBug[] = [
     caughtBy: ['readable'],
     actions: ['loseQuorum'],
     recoveredImage: ({ image }) => ({ ...image, topics: emptyImage.topics }),
+  },
+  {
+    name: 'overlook-failed-logs',
+    description: 'an automatic election prefers a lagging replica to a complete one that has had a disk error',
+    caughtBy: ['least-loss'],
+    onReceive: eachSummary((summary, condition) =>
+      condition === internal.LogCondition.FAILED ? { ...summary, logEndOffset: 0, epochs: [] } : summary,
+    ),
   },
   {
     name: 'elect-without-comparing',
