@@ -1,11 +1,13 @@
-/** Injected bugs in the entrance and in push delivery. Random runs find each of them. */
+/** Injected bugs in the entrance, the queue and push delivery. Random runs find each of them. */
 import type { ShareGroupConfig } from '@barnabas/client';
 import type { Target, TargetRequest, TargetResponse } from '@barnabas/edge-calls/parts';
 import type { CallContext, DynamicServices, RawRequest, RawResponse } from '@barnabas/rpc';
-import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import { withOverrides } from '../kernel/overrides.js';
+import { changeAction } from '../queues/injected-bugs.js';
+import type { QueueBug } from '../queues/injected-bugs.js';
+import { DELIVERY_LIMIT } from './plan.js';
 
-export interface CallBug extends ClusterBug {
+export interface CallBug extends QueueBug {
   /** Added to the settings of the share group. */
   readonly groupConfig?: ShareGroupConfig;
   /** A gateway's client of the target. */
@@ -64,6 +66,24 @@ export const CALL_BUGS: readonly CallBug[] = [
     description: 'a delivery to a target that is down counts as an attempt',
     caughtBy: ['outage'],
     target: reading(['unreachable', 'unavailable', 'interrupted', 'stalled'], 'retry'),
+  },
+  {
+    name: 'discard-redrives',
+    description: 'every redrive is a discard',
+    caughtBy: ['lost'],
+    letters: (letters) => changeAction(letters, 'discard'),
+  },
+  {
+    name: 'exhaust-on-disconnect',
+    description: "the end of a gateway's stream uses up all attempts of its calls",
+    caughtBy: ['dead-letter', 'outage'],
+    shard: (shard) => {
+      const { leave } = shard;
+      shard.leave = (groupId, memberId, _isBroken, now) => {
+        for (const entry of shard.group(groupId)?.members.get(memberId)?.held ?? []) entry.deliveries = DELIVERY_LIMIT;
+        return leave.call(shard, groupId, memberId, true, now);
+      };
+    },
   },
   {
     name: 'push-unordered',

@@ -99,14 +99,16 @@ export class Owner {
     }
   }
 
-  async #close({ position, value }: DeadLetter): Promise<void> {
+  async #close({ position, value, partition, offset }: DeadLetter): Promise<void> {
     const { rng, counters, ledger } = this.world;
     const isRedriven = rng.chance(0.5);
-    if (isRedriven) ledger.mayRedrive(idOf(value ?? Buffer.alloc(0)));
+    const confirm = isRedriven ? ledger.beginRedrive(idOf(value ?? Buffer.alloc(0)), partition, offset) : undefined;
     const { count } = await (isRedriven
       ? redriveDeadLetters(this.#admin, CALLS, [position], { includeRequests: true })
       : discardDeadLetters(this.#admin, CALLS, [position]));
-    if (count > 0) counters.count(isRedriven ? 'dead letters redriven' : 'dead letters discarded');
+    if (count === 0) return;
+    confirm?.();
+    counters.count(isRedriven ? 'dead letters redriven' : 'dead letters discarded');
   }
 
   #sleep(maxMs: number): Promise<void> {

@@ -5,6 +5,7 @@ import type { ClusterPlan, RunRequirement } from '../cluster/plan.js';
 import type { TopicPlan } from '../cluster/topics.js';
 import { planClusterOfGateways } from '../gateways/plan.js';
 import type { Rng } from '../kernel/rng.js';
+import { mayPrune, planRetention } from '../queues/plan.js';
 import { CALLS, DEAD_LETTERS } from './service.js';
 
 export const DELIVERY_LIMIT = 4;
@@ -25,11 +26,13 @@ export function planClusterOfCalls(rng: Rng, needs: readonly RunRequirement[], s
     partitions,
     config: { ...model.config, ...config },
   });
+  const retention = planRetention(rng);
   return {
     ...base,
+    mayAlterPolicies: mayPrune(retention),
     topics: [
-      topic(CALLS, rng.between(1, 2)),
-      topic(DEAD_LETTERS, 1),
+      topic(CALLS, rng.between(1, 2), retention),
+      topic(DEAD_LETTERS, 1, retention),
       topic(replyTopicOf(CALLS), 1, { 'key.index.enable': 'true' }),
     ],
     faults: isCalm(seed) ? [] : base.faults,

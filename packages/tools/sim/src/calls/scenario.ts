@@ -44,6 +44,7 @@ export const callsScenario: Scenario = {
     'dead letters at the delivery limit': 30,
     'dead letters that expired': 80,
     'dead letters with a final status': 30,
+    'records deleted by retention': 300,
     'dead letters redriven': 30,
     'dead letters discarded': 30,
     'target stopped': 80,

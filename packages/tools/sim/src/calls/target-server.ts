@@ -42,7 +42,7 @@ export class TargetServer {
     this.#outage = outage;
     this.#outageCount += 1;
     for (const { delivery, respond } of this.#inFlight) {
-      delivery?.record.outages.add(this.#outageCount);
+      delivery?.record.outages.set(this.#outageCount, this.sim.scheduler.events);
       if (outage !== 'hung') respond(outage === 'stopped' ? INTERRUPTED : NO_UPSTREAM);
     }
     this.#inFlight.clear();
@@ -62,7 +62,8 @@ export class TargetServer {
           if (!open.delete(respond)) return;
           timer.cancel();
           // A slow server has used an attempt, unlike one that is down.
-          if (response.outcome === 'stalled' && this.#inFlight.has(inFlight) && delivery) delivery.record.failures += 1;
+          if (response.outcome === 'stalled' && this.#inFlight.has(inFlight) && delivery)
+            delivery.record.failures.push(this.sim.scheduler.events);
           resolve(response);
         };
         const respond = (response: TargetResponse): void => void timers.after(1, () => finish(response));
@@ -88,7 +89,7 @@ export class TargetServer {
   #receive(inFlight: InFlight): void {
     const { delivery, respond } = inFlight;
     if (this.#outage !== undefined) {
-      delivery?.record.outages.add(this.#outageCount);
+      delivery?.record.outages.set(this.#outageCount, this.sim.scheduler.events);
       if (this.#outage !== 'hung') respond(this.#outage === 'stopped' ? UNREACHABLE : NO_UPSTREAM);
     } else if (delivery === undefined) respond(CONNECTED);
     else {
@@ -110,7 +111,7 @@ export class TargetServer {
     const text = `${id} response ${++this.#responseCount}`;
     counters.count(`${kind} calls processed`);
     if (kind === 'crashing') {
-      record.failures += 1;
+      record.failures.push(this.sim.scheduler.events);
       return undefined;
     }
     if (kind === 'invalid') return { outcome: 'final', code: 'NOT_FOUND', message: text };

@@ -13,7 +13,8 @@ import { tagIn } from './truth/replica-log.js';
 
 const REOPEN_MS = 2_000;
 
-export async function audit(cluster: Cluster): Promise<void> {
+/** `firstOffsetOf` excludes the start of a partition, which replicas may have pruned independently. */
+export async function audit(cluster: Cluster, firstOffsetOf: (name: string) => number = () => 0): Promise<void> {
   const { image, brokers, truth } = cluster;
   for (const topic of image?.topics.values() ?? []) {
     for (const [number, { replicas }] of topic.partitions.entries()) {
@@ -23,7 +24,7 @@ export async function audit(cluster: Cluster): Promise<void> {
       // A request that its client abandoned long ago may still arrive and be appended during the audit.
       const endOffset = existing?.endOffset ?? 0;
       const logs = replicas.map((id) => ({ id, log: brokers[id - 1]?.logs?.log(topic.id, number) }));
-      const startOffset = Math.max(0, ...logs.map(({ log }) => log?.logStartOffset ?? 0));
+      const startOffset = Math.max(firstOffsetOf(name), ...logs.map(({ log }) => log?.logStartOffset ?? 0));
       for (const { id, log } of logs) {
         if (log === undefined) continue;
         const content = await readAll(log, startOffset, endOffset).catch(async (error: unknown) => {

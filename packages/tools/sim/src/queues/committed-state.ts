@@ -5,6 +5,7 @@
  *   counts   each failed delivery increments the stored count, and none is lost
  */
 import { decodeShareRecord } from '@barnabas/broker/parts';
+import { QUEUE_HEADERS } from '@barnabas/client';
 import { SHARE_GROUP_STATE_TOPIC, consumedRecords } from '@barnabas/protocol';
 import type { internal, v1 } from '@barnabas/protocol';
 import type { PartitionTruth } from '../cluster/truth/partition-truth.js';
@@ -21,6 +22,8 @@ export interface DeliveryState {
 }
 
 const PAGE_RECORDS = 256;
+/** The coordinator adds it to the offset of a redriven record whose original is unfinished. */
+export const SUBSTITUTE_OFFSETS = 2 ** 52;
 const NEVER: DeliveryState = { since: 0, deliveries: 0, dueMs: 0, isDead: false };
 
 /** One group's progress in one partition. */
@@ -28,6 +31,8 @@ class Progress {
   startOffset = 0;
   readonly finished = new Set<number>();
   readonly tries = new Map<number, DeliveryState[]>();
+  /** For each unfinished redriven record, the offset of its dead letter. */
+  readonly redriven = new Map<number, number>();
 
   isFinished(offset: number): boolean {
     return offset < this.startOffset || this.finished.has(offset);
@@ -43,7 +48,10 @@ export class CommittedQueueState {
 
   constructor(
     private readonly now: () => number,
-    private readonly followsState = true,
+    /** A group also has a position in its dead letter topic, which is ignored. */
+    private readonly queueTopicId: () => string | undefined,
+    /** A redrive restarts a record's delivery counts, so they can be followed only in runs without redrives. */
+    private readonly followsCounts = true,
   ) {}
 
   take({ topic, partition }: PartitionTruth, { bytes, baseOffset }: ShadowBatch): void {
@@ -55,8 +63,7 @@ export class CommittedQueueState {
     if (topic === DEAD_LETTERS) this.deadLetters.push(...records);
     else if (topic === QUEUE) this.records.set(partition, [...(this.records.get(partition) ?? []), ...records]);
     else if (topic === REPLIES) this.replies.push(...records);
-    else if (topic === SHARE_GROUP_STATE_TOPIC && this.followsState)
-      for (const record of records) this.#takeState(record);
+    else if (topic === SHARE_GROUP_STATE_TOPIC) for (const record of records) this.#takeState(record);
   }
 
   isDone(groupId: string, partition: number, offset: number): boolean {
@@ -70,7 +77,24 @@ export class CommittedQueueState {
 
   /** In order. */
   deliveryStates(groupId: string, partition: number, offset: number): readonly DeliveryState[] {
-    return this.#progressOf(groupId, partition).tries.get(offset) ?? [NEVER];
+    return this.#progressOf(groupId, partition).tries.get(offset) ?? [this.#initialState(partition, offset)];
+  }
+
+  /** The unfinished records that were redriven from this dead letter, as GROUP/PARTITION/OFFSET. */
+  redrivenFrom(groupId: string, letterOffset: number): string[] {
+    return [...this.#progress]
+      .filter(([key]) => key.startsWith(`${groupId}/`))
+      .flatMap(([key, { redriven }]) =>
+        [...redriven].flatMap(([offset, letter]) =>
+          letter === letterOffset ? `${key}/${offset % SUBSTITUTE_OFFSETS}` : [],
+        ),
+      );
+  }
+
+  /** A record that was rewritten to outlive retention keeps its delivery count. */
+  #initialState(partition: number, offset: number): DeliveryState {
+    const count = headerOf(this.records.get(partition)?.[offset], QUEUE_HEADERS.deliveryCount);
+    return { ...NEVER, deliveries: Number(count ?? 0) };
   }
 
   #progressOf(groupId: string, partition: number): Progress {
@@ -83,16 +107,26 @@ export class CommittedQueueState {
   #takeState({ key, value }: v1.ConsumedRecord): void {
     if (key === undefined) return;
     const record = decodeShareRecord({ key, value: value ?? null });
-    if (record.type === 'group' || record.type === 'redriven' || record.value === undefined) return;
+    if (record.type === 'group' || record.topicId !== this.queueTopicId()) return;
     const progress = this.#progressOf(record.groupId, record.partition);
-    if (record.type === 'partition') progress.startOffset = record.value.startOffset;
-    else this.#takePage(progress, record.groupId, record.page * PAGE_RECORDS, record.value);
+    if (record.type === 'redriven') {
+      if (record.value === undefined) progress.redriven.delete(record.offset);
+      else progress.redriven.set(record.offset, record.value.letterOffset);
+    } else if (record.value === undefined) return;
+    else if (record.type === 'partition') progress.startOffset = record.value.startOffset;
+    else this.#takePage(progress, record, record.page * PAGE_RECORDS, record.value);
   }
 
-  #takePage(progress: Progress, groupId: string, base: number, { finished, tries }: internal.SharePageValue): void {
+  #takePage(
+    progress: Progress,
+    { groupId, partition }: { readonly groupId: string; readonly partition: number },
+    base: number,
+    { finished, tries }: internal.SharePageValue,
+  ): void {
     for (let index = 0; index < finished.length * 8; index++) {
       if ((((finished[index >> 3] ?? 0) >> (index & 7)) & 1) === 1) progress.finished.add(base + index);
     }
+    if (!this.followsCounts) return;
     const named = new Map(tries.map((entry) => [base + entry.index, entry]));
     for (const [offset, existing] of progress.tries) {
       if (offset < base || offset >= base + PAGE_RECORDS || named.has(offset) || progress.isFinished(offset)) continue;
@@ -103,7 +137,7 @@ export class CommittedQueueState {
       });
     }
     for (const [offset, { deliveries, dueMs, deadReason }] of named) {
-      const before = progress.tries.get(offset) ?? [NEVER];
+      const before = this.deliveryStates(groupId, partition, offset);
       const last = before.at(-1) ?? NEVER;
       if (deliveries === last.deliveries && last.isDead === (deadReason !== '')) continue;
       // A record that has expired is dead without having been delivered.
@@ -119,4 +153,9 @@ export class CommittedQueueState {
       progress.tries.set(offset, [...before, { since: this.now(), deliveries, dueMs, isDead: deadReason !== '' }]);
     }
   }
+}
+
+export function headerOf(record: v1.ConsumedRecord | undefined, name: string): string | undefined {
+  const header = record?.headers.find(({ key }) => key === name);
+  return header === undefined ? undefined : Buffer.from(header.value ?? []).toString();
 }

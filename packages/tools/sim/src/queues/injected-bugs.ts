@@ -140,7 +140,7 @@ const deliverBeforePredecessorCommits: QueueBug = {
   },
 };
 
-function changeAction(letters: OpenLetters, action: Parameters<OpenLetters['close']>[2]): void {
+export function changeAction(letters: OpenLetters, action: Parameters<OpenLetters['close']>[2]): void {
   const { close } = letters;
   letters.close = (groupId, selection) => close.call(letters, groupId, selection, action);
 }

@@ -6,16 +6,20 @@
  *   counts        a delivery count does not follow from the failed deliveries, or exceeds the limit
  *   order         a record is delivered before earlier records with the same key are finished
  *   early         a record is delivered before it is due, or before the backoff after a failed delivery has elapsed
- *   lost          at the end, a record is neither accepted nor abandoned for a valid reason
+ *   lost          at the end, a record is neither accepted, abandoned for a valid reason, rewritten to outlive
+ *                 retention, nor deleted by retention while it waited
  *   dead-letters  an abandoned record is missing or altered in the dead letter topic, or another record is in it
  */
+import { QUEUE_HEADERS } from '@barnabas/client';
 import type { AcknowledgeType, QueueRecord } from '@barnabas/client';
 import type { v1 } from '@barnabas/protocol';
 import { Violation } from '../kernel/violation.js';
+import { headerOf } from './committed-state.js';
 import type { CommittedQueueState } from './committed-state.js';
 import type { Dispatch } from './record-locks.js';
 import { QUEUE } from './plan.js';
 import type { QueueGroupPlan } from './plan.js';
+import type { QueueRetention } from './retention.js';
 
 interface Delivery extends Dispatch {
   /** The event number. */
@@ -27,6 +31,8 @@ class RecordHistory {
   readonly requested = new Set<AcknowledgeType>();
   /** The event in which a worker's ACCEPT was confirmed. */
   acceptedAt = Infinity;
+  /** The event in which a worker last received it. */
+  receivedAt = -1;
 }
 
 export type DeliveredRecord = Pick<QueueRecord, 'partition' | 'offset' | 'deliveryCount'>;
@@ -36,6 +42,7 @@ export class QueueLedger {
 
   constructor(
     private readonly committed: CommittedQueueState,
+    private readonly retention: QueueRetention,
     private readonly now: () => number,
   ) {}
 
@@ -43,11 +50,19 @@ export class QueueLedger {
     this.#history(dispatch.groupId, dispatch).given.push({ ...dispatch, at: this.now() });
   }
 
+  /** Whether retention has overtaken the record, and its last dispatch has reached no worker. */
+  isUnsendable(dispatch: Dispatch): boolean {
+    const { groupId, partition, offset } = dispatch;
+    const { given, receivedAt } = this.#history(groupId, dispatch);
+    return this.retention.hasOvertaken(groupId, partition, offset) && receivedAt < (given.at(-1)?.at ?? 0);
+  }
+
   /** Records a delivery to a worker. */
   received({ groupId, options }: QueueGroupPlan, record: DeliveredRecord): void {
     const { partition, offset, deliveryCount } = record;
     const facts = { groupId, partition, offset, deliveryCount };
     const history = this.#history(groupId, record);
+    history.receivedAt = this.now();
     const given = history.given.filter((item) => item.deliveryCount === deliveryCount);
     if (given.every(({ at }) => at > history.acceptedAt)) {
       throw new Violation('redelivery', 'an accepted record was delivered again', { ...facts, known: given.length });
@@ -108,6 +123,10 @@ export class QueueLedger {
     const { requested, given, acceptedAt } = this.#history(groupId, partitionOffset);
     const deliveries = Math.max(0, ...given.map(({ deliveryCount }) => deliveryCount));
     const facts = { groupId, partition, offset, deliveries };
+    if ((headerOf(record, QUEUE_HEADERS.groupId) ?? groupId) !== groupId) {
+      if (given.length > 0) throw new Violation('redelivery', "another group's rewritten record was delivered", facts);
+      return;
+    }
     const mayBeDead =
       requested.has('REJECT') ||
       deliveries >= options.deliveryCountLimit ||
@@ -129,7 +148,13 @@ export class QueueLedger {
       }
       return;
     }
-    if (requested.has('ACCEPT')) return;
+    if (requested.has('ACCEPT') || this.retention.hasOvertaken(groupId, partition, offset)) return;
+    // The copy is verified in its turn.
+    const isCopy = (later: v1.ConsumedRecord): boolean =>
+      later.offset > offset &&
+      headerOf(later, QUEUE_HEADERS.groupId) === groupId &&
+      toText(later.value) === toText(record.value);
+    if (this.committed.records.get(partition)?.some(isCopy) === true) return;
     if (!mayBeDead) throw new Violation('lost', 'a record is finished although no worker accepted it', facts);
     if (options.deadLetterTopic !== '') throw new Violation('dead-letters', 'a dead letter is missing', facts);
   }
@@ -144,6 +169,7 @@ export class QueueLedger {
       if (earlier.offset >= offset) return;
       if (earlier.key === undefined || toText(earlier.key) !== key || isDelayed(earlier)) continue;
       if (this.committed.isDone(groupId, partition, earlier.offset)) continue;
+      if (this.retention.hasOvertaken(groupId, partition, earlier.offset)) continue;
       throw new Violation('order', 'a record was delivered before an earlier record with the same key', {
         groupId,
         partition,
@@ -170,11 +196,6 @@ export class QueueLedger {
 
 function toText(bytes: Uint8Array | undefined): string {
   return bytes === undefined ? '' : Buffer.from(bytes).toString();
-}
-
-function headerOf(record: v1.ConsumedRecord | undefined, name: string): string | undefined {
-  const header = record?.headers.find(({ key }) => key === name);
-  return header === undefined ? undefined : toText(header.value);
 }
 
 function timeIn(record: v1.ConsumedRecord | undefined, name: string): number {

@@ -1,7 +1,7 @@
 /**
  * A queue whose operator redrives, discards and pauses while leaders and coordinators fail. The violations:
  *
- *   duplicate        a record is in the queue's topic twice
+ *   duplicate        a record is in the queue's topic twice, although retention was not about to delete it
  *   redriven         a confirmed redrive is not followed by a delivery
  *   discarded        a record that is only ever discarded is delivered from its dead letter, or a closed letter is listed
  *   paused           a record that was sent during a pause is delivered before the group is resumed
@@ -11,6 +11,7 @@ import {
   discardDeadLetters,
   listDeadLetters,
   pauseShareGroup,
+  QUEUE_HEADERS,
   redriveDeadLetters,
   RejectRecord,
   resumeShareGroup,
@@ -24,6 +25,7 @@ import { Operator } from '../cluster/operator.js';
 import type { RunOptions } from '../kernel/report.js';
 import type { Events, ScenarioRun } from '../kernel/scenario-run.js';
 import { Violation } from '../kernel/violation.js';
+import { headerOf, SUBSTITUTE_OFFSETS } from './committed-state.js';
 import type { QueueBug } from './injected-bugs.js';
 import { DEAD_LETTERS, QUEUE, REPLIES } from './plan.js';
 import { QueuesWorld } from './world.js';
@@ -134,7 +136,7 @@ export class OperatedQueuesRun implements ScenarioRun {
     sim.runCheck(() => {
       if (number >= this.#pausedFrom) throw new Violation('paused', 'a paused group got a new record', { number });
       // A redriven record has the time of its redrive.
-      const original = sim.committed.records.get(record.partition)?.find((one) => numberOf(one) === number);
+      const original = sim.committed.records.get(record.partition)?.[record.offset % SUBSTITUTE_OFFSETS];
       if (isDiscardable(number) && original !== undefined && original.timestampMs !== record.timestamp)
         throw new Violation('discarded', 'a discarded record was delivered', { number });
     });
@@ -182,14 +184,29 @@ export class OperatedQueuesRun implements ScenarioRun {
 
   #verify(): void {
     const { records, deadLetters, replies } = this.sim.committed;
-    const stored = new Set<number>();
-    for (const number of [...records.values()].flat().map(numberOf)) {
-      if (stored.has(number)) throw new Violation('duplicate', "a record is in the queue's topic twice", { number });
-      stored.add(number);
+    const { retention } = this.sim;
+    const storedAtMs = new Map<number, number>();
+    const overtaken = new Set<number>();
+    // A dead letter and a failure reply are each built from the stored record.
+    const deletedUnfinished = new Set<number>();
+    for (const [partition, all] of records) {
+      for (const record of all) {
+        const [number, { offset, timestampMs }] = [numberOf(record), record];
+        const firstMs = storedAtMs.get(number);
+        const isRewrite =
+          headerOf(record, QUEUE_HEADERS.groupId) !== undefined &&
+          timestampMs - (firstMs ?? 0) >= retention.earliestRewriteMs;
+        if (firstMs === undefined) storedAtMs.set(number, timestampMs);
+        else if (!isRewrite) throw new Violation('duplicate', "a record is in the queue's topic twice", { number });
+        if (retention.hasOvertakenRedrive(QUEUE, partition, offset)) overtaken.add(number);
+        if (!retention.hasOvertaken(QUEUE, partition, offset)) continue;
+        deletedUnfinished.add(number);
+        if (isRewrite) overtaken.add(number);
+      }
     }
     for (const [number, at] of this.#redrivenAt) {
       // A late ACCEPT of an earlier delivery also finishes a redriven record.
-      if ((this.#deliveredAt.get(number) ?? 0) < at && !this.#accepted.has(number))
+      if ((this.#deliveredAt.get(number) ?? 0) < at && !this.#accepted.has(number) && !overtaken.has(number))
         throw new Violation('redriven', 'a redriven record was not delivered', { number });
     }
     const abandoned = new Set(deadLetters.map(numberOf).filter(isRequest));
@@ -198,6 +215,7 @@ export class OperatedQueuesRun implements ScenarioRun {
     );
     for (const number of [...abandoned, ...replied]) {
       if (abandoned.has(number) && (replied.has(number) || this.#mayBeRedriven.has(number))) continue;
+      if (deletedUnfinished.has(number)) continue;
       throw new Violation('failure-replies', 'failure replies and abandoned requests differ', {
         number,
         hasReply: replied.has(number),

@@ -1,5 +1,6 @@
 /** The queue parameters that a seed determines before a run starts: the cluster, the share groups, and the workers. */
 import type { QueueOptions } from '@barnabas/client';
+import { WEEK_MS } from '@barnabas/common';
 import { planCluster } from '../cluster/plan.js';
 import type { ClusterPlan, RunRequirement } from '../cluster/plan.js';
 import type { Rng } from '../kernel/rng.js';
@@ -36,11 +37,21 @@ export interface QueuesPlan {
 /** Excluded faults. Deleted records are never delivered, and a clock that is set back stalls delayed records. */
 const EXCLUDED_FAULTS = ['deletedRecords', 'corruption', 'olderDisk', 'deletedTopic', 'clockStep'];
 
+/** The settings of a queue's topic and its dead letter topic. In some runs, no record gets old enough. */
+export function planRetention(rng: Rng): Readonly<Record<string, string>> {
+  return { 'retention.ms': String(rng.pick([1000, 3000, WEEK_MS, WEEK_MS])), 'segment.ms': '500' };
+}
+
+/** Pruning rewrites batches, as compaction does. */
+export const mayPrune = (retention: Readonly<Record<string, string>>): boolean =>
+  Number(retention['retention.ms']) < WEEK_MS;
+
 /** A small cluster, with enough time between faults for workers to make progress. */
 export function planClusterOfQueues(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
   const base = planCluster(rng, needs);
   // A quorum uses most of a run's events, and the cluster scenario already covers it.
   const voters = { 'controller.quorum.voters': base.controllerConfig['controller.quorum.voters']?.slice(0, 1) ?? [] };
+  const retention = planRetention(rng);
   const topic = (name: string, partitions: number) => ({
     name,
     partitions,
@@ -48,10 +59,11 @@ export function planClusterOfQueues(rng: Rng, needs: readonly RunRequirement[]):
     isRelaxed: false,
     isUnclean: false,
     isDeletable: false,
-    config: { 'retention.ms': '-1', 'min.insync.replicas': '2', 'file.delete.delay.ms': '100' },
+    config: { ...retention, 'min.insync.replicas': '2', 'file.delete.delay.ms': '100' },
   });
   return {
     ...base,
+    mayAlterPolicies: mayPrune(retention),
     controllers: 1,
     brokers: 3,
     producers: 0,
@@ -63,6 +75,7 @@ export function planClusterOfQueues(rng: Rng, needs: readonly RunRequirement[]):
     brokerConfig: {
       ...base.brokerConfig,
       ...voters,
+      'log.retention.check.interval.ms': 500,
       'share.coordinator.state.topic.num.partitions': rng.between(1, 2),
       'offsets.commit.timeout.ms': rng.pick([1000, 5000]),
     },
@@ -71,7 +84,15 @@ export function planClusterOfQueues(rng: Rng, needs: readonly RunRequirement[]):
 
 export function planClusterWithReplies(rng: Rng, needs: readonly RunRequirement[]): ClusterPlan {
   const base = planClusterOfQueues(rng, needs);
-  return { ...base, topics: [...base.topics, ...base.topics.slice(-1).map((topic) => ({ ...topic, name: REPLIES }))] };
+  return {
+    ...base,
+    topics: [
+      ...base.topics,
+      ...base.topics
+        .slice(-1)
+        .map((topic) => ({ ...topic, name: REPLIES, config: { ...topic.config, 'retention.ms': '-1' } })),
+    ],
+  };
 }
 
 export function planQueues(rng: Rng): QueuesPlan {

@@ -41,6 +41,8 @@ export interface RecordLockOptions {
   readonly groups: readonly QueueGroupPlan[];
   readonly runCheck: (check: () => void) => void;
   readonly dispatched: (dispatch: Dispatch) => void;
+  /** Whether retention deleted the record before the coordinator could read and send it. */
+  readonly isUnsendable: (dispatch: Dispatch) => boolean;
 }
 
 export class RecordLockChecks {
@@ -141,6 +143,7 @@ export class RecordLockChecks {
     for (const other of this.#locks.values()) {
       const isAlike = other.groupId === groupId && other.partition === partition && other.keyHash === keyHash;
       if (keyHash < 0 || !isAlike || other.offset === offset || !isHeld(other)) continue;
+      if (this.parts.isUnsendable(other)) continue;
       throw new Violation('order', 'two records with the same key are in flight at once', {
         ...facts,
         other: other.offset,

@@ -35,6 +35,7 @@ export const queuesScenario: Scenario = {
     'coordinator faults': 40,
     'workers that died': 40,
     'workers that closed': 40,
+    'records deleted by retention': 100,
     'dead letters redriven': 5,
     'dead letters discarded': 2,
   },
@@ -83,7 +84,11 @@ class QueuesRun implements ScenarioRun {
       () => this.#unmetConditions().join('; '),
     );
     sim.ledger.verify(sim.queues.groups);
-    const failure = await events.of('every log can be read', audit(sim), () => false);
+    const failure = await events.of(
+      'every log can be read',
+      audit(sim, (name) => sim.retention.unprunedFrom(name)),
+      () => false,
+    );
     if (failure !== undefined) throw failure;
   }
 

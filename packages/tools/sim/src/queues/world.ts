@@ -7,7 +7,8 @@ import { Outages } from '../cluster/outages.js';
 import { CommittedQueueState } from './committed-state.js';
 import { RecordLockChecks } from './record-locks.js';
 import { QueueLedger } from './ledger.js';
-import { QUEUE, planClusterOfQueues, planClusterWithReplies, planQueues } from './plan.js';
+import { QueueRetention } from './retention.js';
+import { DEAD_LETTERS, QUEUE, planClusterOfQueues, planClusterWithReplies, planQueues } from './plan.js';
 import type { QueuesPlan } from './plan.js';
 import type { QueueBug } from './injected-bugs.js';
 
@@ -15,6 +16,7 @@ export class QueuesWorld extends Cluster {
   readonly queues: QueuesPlan;
   readonly ledger: QueueLedger;
   readonly committed: CommittedQueueState;
+  readonly retention: QueueRetention;
   readonly #existing = new WeakSet<ShareShard>();
 
   constructor(
@@ -29,10 +31,15 @@ export class QueuesWorld extends Cluster {
     super(seed, bug, isOperated ? planClusterWithReplies : planClusterOfQueues, observer);
     this.queues = directed ?? planQueues(this.rng);
     const now = (): number => this.scheduler.events;
-    const committed = new CommittedQueueState(now, !isOperated);
+    const committed = new CommittedQueueState(now, () => this.image?.topics.named(QUEUE)?.id, !isOperated);
     this.committed = committed;
-    this.ledger = new QueueLedger(committed, now);
-    observer.committed = (partition, batch) => this.runCheck(() => committed.take(partition, batch));
+    const groupIds = isOperated ? [QUEUE] : this.queues.groups.map(({ groupId }) => groupId);
+    this.retention = new QueueRetention(this, committed, { topic: QUEUE, deadLetterTopic: DEAD_LETTERS, groupIds });
+    this.ledger = new QueueLedger(committed, this.retention, now);
+    observer.committed = (partition, batch) => {
+      this.retention.take(partition, batch);
+      this.runCheck(() => committed.take(partition, batch));
+    };
     if (directed === undefined) this.#scheduleCoordinatorFault();
   }
 
@@ -43,6 +50,7 @@ export class QueuesWorld extends Cluster {
 
   /** After every event. */
   override runChecks(): void {
+    this.retention.advance();
     super.runChecks();
     for (const { node, isServing } of this.brokers) {
       if (node?.shares === undefined || !isServing) continue;
@@ -57,6 +65,7 @@ export class QueuesWorld extends Cluster {
           groups: this.queues.groups,
           runCheck: (check) => this.runCheck(check),
           dispatched: (dispatch) => this.ledger.dispatched(dispatch),
+          isUnsendable: (dispatch) => this.ledger.isUnsendable(dispatch),
         });
       }
     }
