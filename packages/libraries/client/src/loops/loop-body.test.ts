@@ -1,4 +1,4 @@
-/** Closing from inside and outside a loop's body, which must not depend on stack traces. */
+/** Closing from inside and outside a loop's body, on a runtime without stack traces. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Consumer } from '../consumer/consumer.js';
 import { append, committed, consumer, gate, harness, pass, start } from '../consumer/test-kit/group-consumers.js';

@@ -4,21 +4,28 @@
  * Two callers hold an item but cannot be waited for, because they request no other before `close` resolves:
  *   - one that took a single item with `next()`. Unlike a loop, it does not read the result's `done`
  *   - a body that itself awaits `close`. The call then comes from the loop's asynchronous context
- * A task that the body has started shares that context, and may await `close` while the body continues. No standard API
- * distinguishes the two, so the body still gets a short time to finish. Only a finished body's item is committed.
- * A timer, I/O or signal callback shares the context too, but is recognized, because the body runs only in microtasks.
+ * A task that the body has started shares that context, and may await `close` while the body continues. So the body counts
+ * as the caller only once the loop's function appears in the async stack trace of `close`. It then still gets a short time
+ * to finish. If a wrapper hides it, closing waits for its timeout. Only a finished body's item is committed.
+ *
+ * Bun and Deno do not locate functions in stack traces. There, and if the application sets `loopCloseWaitMs`, the context
+ * alone decides. A timer, I/O or signal callback shares it too, but is recognized, because the body runs only in microtasks.
  *
  * Before Node.js 24, AsyncLocalStorage slows down every promise of the process, so it is enabled only during a loop.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Timer } from '@barnabas/common';
 import type { Environment } from '@barnabas/rpc';
-import { LOOP_CLOSE_WAIT_MS } from '../options/client-options.js';
 
 /** Kafka's default close timeout. */
 export const CLOSE_TIMEOUT_MS = 30_000;
-/** Each client's `loopCloseWaitMs`: how long closing waits for a body that may be waiting for it. */
-export const loopCloseWaits = new WeakMap<LoopBody['environment'], number>();
+/** How long closing waits for a body that awaits it. */
+const LOOP_CLOSE_WAIT_MS = 1_000;
+/** Each client's `loopCloseWaitMs`, if the application has set it. */
+export const loopCloseWaits = new WeakMap<LoopBody['environment'], number | undefined>();
+/** How often the stack trace of `close` is read. A body can begin to await an earlier call at any time. */
+const TRACE_INTERVAL_MS = 50;
+const MAX_FRAMES = 200;
 
 /** An argument of `next` that marks a loop whose body never awaits `close`. See `internalLoop`. */
 const INTERNAL = Symbol('internal loop');
@@ -36,8 +43,10 @@ const enclosingBodies = (): readonly LoopBody[] => enclosing.getStore()?.filter(
 export class LoopBody {
   #isLoop = false;
   #isRunning = false;
-  /** The number of unfinished calls of `close` that are awaited in the loop's context. */
-  #awaitedCloses = 0;
+  /** The source location of the function that contains the loop, if the runtime provides it. */
+  #owner: string | undefined;
+  /** The numbers of unfinished calls of `close` that the body awaits, and that it or one of its tasks awaits. */
+  readonly #closes = { awaited: 0, suspected: 0 };
   #onChange: (() => void) | undefined;
 
   /** `environment` also identifies the client. */
@@ -54,7 +63,10 @@ export class LoopBody {
       // A generator that was ended before it started does not run its `finally`.
       if (result.done === true) this.end();
       const get = (): boolean | undefined => {
-        if (!this.#isLoop && tracked.has(this)) enclosing.enterWith([...enclosingBodies(), this]);
+        if (!this.#isLoop && tracked.has(this)) {
+          enclosing.enterWith([...enclosingBodies(), this]);
+          this.#owner = callersOf(get, 1)[0];
+        }
         this.#isLoop = true;
         return result.done;
       };
@@ -77,14 +89,26 @@ export class LoopBody {
     if (tracked.delete(this) && tracked.size === 0) enclosing.disable();
   }
 
-  /** Notes that code in the loop's context awaits a call of `close`. */
-  awaits(closing: Promise<void>): void {
-    const count = (change: number): void => {
-      this.#awaitedCloses += change;
+  /** Notes that the body, or a task that it has started, awaits a call of `close`. */
+  suspect(closing: Promise<void>): void {
+    const isTraced = this.#owner !== undefined && loopCloseWaits.get(this.environment) === undefined;
+    this.#count(isTraced ? 'suspected' : 'awaited', closing);
+  }
+
+  /** Notes the functions that await a call of `close`. Returns whether a later trace could add anything. */
+  trace(closing: Promise<void>, callers: readonly string[]): boolean {
+    if (this.#owner === undefined || !this.#isRunning || this.#closes.awaited > 0) return false;
+    if (callers.includes(this.#owner)) this.#count('awaited', closing);
+    return true;
+  }
+
+  #count(kind: 'awaited' | 'suspected', closing: Promise<void>): void {
+    const add = (change: number): void => {
+      this.#closes[kind] += change;
       this.#onChange?.();
     };
-    const onSettled = (): void => count(-1);
-    count(1);
+    const onSettled = (): void => add(-1);
+    add(1);
     closing.then(onSettled, onSettled);
   }
 
@@ -99,9 +123,12 @@ export class LoopBody {
       this.#onChange = () => {
         timer?.cancel();
         if (!this.#isRunning) resolve();
-        else if (this.#awaitedCloses > 0) {
+        else if (this.#closes.awaited > 0) {
           const waitMs = loopCloseWaits.get(this.environment) ?? LOOP_CLOSE_WAIT_MS;
           timer = this.environment.timers.after(Math.min(waitMs, timeoutMs / 2), resolve);
+        } else if (this.#closes.suspected > 0 && timeoutMs === Number.POSITIVE_INFINITY) {
+          // A body that awaits `close` through a wrapper would otherwise deadlock.
+          timer = this.environment.timers.after(CLOSE_TIMEOUT_MS, resolve);
         }
       };
       this.#onChange();
@@ -126,14 +153,54 @@ export function watchClose(environment: LoopBody['environment'], close: () => Pr
   let origin: 'callback' | 'microtask' | undefined;
   process.nextTick(() => (origin ??= 'callback'));
   void Promise.resolve().then(() => (origin ??= 'microtask'));
-  return WatchedPromise.of(closing, () => {
-    if (origin !== 'callback') for (const body of bodies) body.awaits(closing);
+  return WatchedPromise.of(closing, async (awaited) => {
+    if (origin !== 'callback') for (const body of bodies) body.suspect(closing);
+    // The caller awaits this function, so its stack trace continues with the caller's.
+    for (let traced = bodies; traced.length > 0 && (await isPendingAfter(environment, awaited, TRACE_INTERVAL_MS)); ) {
+      const callers = callersOf(callersOf, MAX_FRAMES);
+      traced = traced.filter((body) => body.trace(closing, callers));
+    }
+    return awaited;
   });
+}
+
+function isPendingAfter({ timers }: LoopBody['environment'], promise: Promise<unknown>, ms: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = timers.after(ms, () => resolve(true));
+    const onSettled = (): void => {
+      timer.cancel();
+      resolve(false);
+    };
+    promise.then(onSettled, onSettled);
+  });
+}
+
+/** The source locations of the functions that have called or await `callee`. Empty if the runtime does not provide them. */
+function callersOf(callee: (...args: never[]) => unknown, limit: number): readonly string[] {
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  // Reflect.set does not throw under --frozen-intrinsics.
+  Reflect.set(Error, 'stackTraceLimit', limit);
+  Reflect.set(Error, 'prepareStackTrace', (_: Error, sites: readonly NodeJS.CallSite[]) =>
+    sites
+      .filter((site) => typeof site.getEnclosingLineNumber === 'function')
+      .map((site) => `${site.getFileName()}:${site.getEnclosingLineNumber()}:${site.getEnclosingColumnNumber()}`),
+  );
+  try {
+    const trace: { stack?: unknown } = {};
+    Error.captureStackTrace(trace, callee);
+    return Array.isArray(trace.stack) ? (trace.stack as string[]) : [];
+  } finally {
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
+    Reflect.set(Error, 'prepareStackTrace', prepareStackTrace);
+  }
 }
 
 /** Whether this is a function by which the runtime resolves another promise. */
 const isResolver = (callback: unknown): boolean =>
   typeof callback === 'function' && callback.name === '' && String(callback).includes('[native code]');
+
+/** Returns the promise that a caller awaits in place of this one. */
+type OnAwaited = <T>(awaited: Promise<T>) => Promise<T>;
 
 /**
  * Reports when it is awaited. `await` and `Promise.all` pass a resolver to `then`. An application's callback only extends
@@ -141,9 +208,9 @@ const isResolver = (callback: unknown): boolean =>
  */
 class WatchedPromise<T> extends Promise<T> {
   static override readonly [Symbol.species] = Promise;
-  #onAwaited = (): void => undefined;
+  #onAwaited: OnAwaited = (awaited) => awaited;
 
-  static of<T>(promise: Promise<T>, onAwaited: () => void): Promise<T> {
+  static of<T>(promise: Promise<T>, onAwaited: OnAwaited): Promise<T> {
     const watched = new WatchedPromise<T>((resolve, reject) => void promise.then(resolve, reject));
     watched.#onAwaited = onAwaited;
     return watched;
@@ -153,10 +220,8 @@ class WatchedPromise<T> extends Promise<T> {
     onFulfilled?: ((value: T) => A | PromiseLike<A>) | null,
     onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    const chained = super.then(onFulfilled, onRejected);
-    if (!isResolver(onFulfilled)) return WatchedPromise.of(chained, this.#onAwaited);
-    this.#onAwaited();
-    return chained;
+    if (isResolver(onFulfilled)) return this.#onAwaited(super.then()).then(onFulfilled, onRejected);
+    return WatchedPromise.of(super.then(onFulfilled, onRejected), this.#onAwaited);
   }
 
   /** The inherited method passes functions to `then` that look like resolvers. */
@@ -185,6 +250,7 @@ export async function waitForApplication(
   if (outcome !== 'expired') return;
   logger.warn('A handler or loop body was still running when the close timeout expired', {
     timeoutMs,
-    action: 'pass a longer timeout to close(), and do not await it in a handler; unfinished records are redelivered',
+    action:
+      'pass a longer timeout to close(), and do not await it in a handler or loop body; unfinished records are redelivered',
   });
 }

@@ -51,9 +51,10 @@ export interface ClientOptions extends Partial<ConnectionOptions> {
   readonly enableMetricsPush?: boolean | undefined;
   /**
    * How long `close()` waits for the body of a `for await` loop if that body, or an async function that it has started,
-   * awaits the call. The wait is at most half of the close timeout. Default 1000.
+   * awaits the call. The wait is at most half of the close timeout. Default: 1000 if the body itself awaits the call, and
+   * otherwise the close timeout; on Bun and Deno, 1000 in both cases.
    */
-  readonly loopCloseWaitMs?: number;
+  readonly loopCloseWaitMs?: number | undefined;
 }
 
 /** @internal An alias of ClientOptions, kept for compatibility. */
@@ -61,7 +62,6 @@ export type AllClientOptions = ClientOptions;
 
 type Resolved = Omit<Required<ClientOptions>, 'bootstrap'> & { readonly bootstrap: readonly string[] };
 
-export const LOOP_CLOSE_WAIT_MS = 1_000;
 const ADDRESS = /^(\[[0-9A-Fa-f:.]+\]|[^\s:[\],]+):(\d{1,5})$/;
 const objectOption = customType<object>('an object', (value) => typeof value === 'object' && value !== null);
 
@@ -80,7 +80,7 @@ const CLIENT_OPTIONS: OptionTable<Required<ClientOptions>> = {
   tls: { type: optional(objectOption as never), default: undefined },
   security: { type: optional(objectOption as never), default: undefined },
   enableMetricsPush: { kafka: 'enable.metrics.push', type: optional(flag), default: undefined },
-  loopCloseWaitMs: { type: integer(0), default: LOOP_CLOSE_WAIT_MS },
+  loopCloseWaitMs: { type: optional(integer(0)), default: undefined },
   connector: { type: optional(objectOption as never), default: undefined },
   environment: { type: optional(objectOption as never), default: undefined },
 };

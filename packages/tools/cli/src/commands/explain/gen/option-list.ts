@@ -17,7 +17,7 @@ client-options|connector||||Replaces the client's own connector, for roles in th
 client-options|environment||the system's, without logs and metrics||Overrides any of the logger, metrics, clock, timers and random source. Without a logger, warnings about what the client is waiting for go to standard error.
 client-options|security||||TLS and authentication settings, using Kafka's client keys: { 'security.protocol': 'SASL_SSL', 'ssl.truststore.location': 'ca.pem', 'sasl.username': 'alice', 'sasl.password': '…' }. Cannot be combined with connector.
 client-options|enableMetricsPush||true, but false with connector|enable.metrics.push|Push this client's metrics to the cluster if an operator has subscribed to them.
-client-options|loopCloseWaitMs||1000||How long close() waits for the body of a for await loop if that body, or an async function that it has started, awaits the call. The wait is at most half of the close timeout.
+client-options|loopCloseWaitMs||1000 if the body itself awaits the call, and otherwise the close timeout; on Bun and Deno, 1000 in both cases||How long close() waits for the body of a for await loop if that body, or an async function that it has started, awaits the call. The wait is at most half of the close timeout.
 producer-options|acks||all|acks|The replicas that must have a record before it is acknowledged: all in-sync replicas, 1 for the leader, 0 for none.
 producer-options|lingerMs|ms|5|linger.ms|How long to wait for more records to add to a batch.
 producer-options|batchSize|bytes|16,384|batch.size|A batch is sent when it reaches this size before compression. An idempotent producer lets a batch grow to 16 times this size while earlier batches of the partition are waiting to be sent.
