@@ -98,6 +98,44 @@ func TestAStructMayUseTheMarshalerOfAnEmbeddedField(t *testing.T) {
 	equal(t, must(viaJSON(day{at, true})), day{at, true})
 }
 
+// sighting omits its witness on purpose, although its JSON is that of the embedded field.
+type sighting struct {
+	time.Time
+	Witness string
+}
+
+func (s sighting) MarshalJSON() ([]byte, error) { return s.Time.MarshalJSON() }
+
+type sightingByPointer sighting
+
+func (s *sightingByPointer) MarshalJSON() ([]byte, error) { return s.Time.MarshalJSON() }
+
+type profileURL string
+
+func (p profileURL) MarshalText() ([]byte, error) { return []byte("/users/" + p), nil }
+
+func asJSON[T any](value T) string { return string(must(must(jsoncodec.New[T]()).Encode(value))) }
+
+func TestAMarshalerMayBeOneWay(t *testing.T) {
+	at := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
+	equal(t, asJSON(sighting{at, "ann"}), `"2026-01-02T00:00:00Z"`)
+	equal(t, asJSON(sightingByPointer{at, "ann"}), `"2026-01-02T00:00:00Z"`)
+	type visit struct {
+		User profileURL `avro:"user"`
+	}
+	equal(t, asJSON(visit{"ann"}), `{"User":"/users/ann"}`)
+	codec := must(avrocodec.New[visit](`{"type": "record", "name": "Visit", "fields": [{"name": "user", "type": "string"}]}`))
+	equal(t, string(must(codec.Encode(visit{"ann"}))), "\x14/users/ann")
+}
+
+func TestAnEmptyFieldMayHideAnEmbeddedOne(t *testing.T) {
+	type public struct {
+		Left
+		OmitID *struct{} `json:"ID,omitempty"`
+	}
+	equal(t, asJSON(public{Left: Left{1}}), `{}`)
+}
+
 func TestAStructMayOmitFields(t *testing.T) {
 	type value struct {
 		Left

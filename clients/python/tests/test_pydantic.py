@@ -1,6 +1,7 @@
 """The features of pydantic that rename, omit or convert a field, in JSON and in Avro."""
 
 import dataclasses
+import hashlib
 import itertools
 import json
 import math
@@ -197,9 +198,6 @@ class UserInDb(User):
 ANN = UserInDb(name="ann", password="hush")
 REJECTED = {
     "exclude_if": (model(a=(int, 0, 1), b=(int, Field(0, exclude_if=lambda one: one < 10), 5)), "omitted by"),
-    "a serializer": (cents(kind=Annotated[int, PlainSerializer(lambda one: one // 100)]), "total_cents would be read"),
-    "a validator": (cents(kind=Annotated[int, AfterValidator(lambda one: one * 100)]), "total_cents would be read"),
-    "a model serializer": (Reshaped(cents=250), "amount would be read"),
     "one key for two fields": (model(a=(int, Field(0, serialization_alias="b"), 1), b=(int, 0, 2)), "own alias"),
     "another field's key": (model(a=(int, Field(0, validation_alias="b"), 1), b=(int, 0, 2)), "own alias"),
     "an extra field": (Open.model_validate({"cents": 250, "amount": 1}), "extra fields"),
@@ -228,6 +226,35 @@ DECLARED = {
 def test_a_class_may_omit_mask_or_normalize_a_field(codec_for: Format, name: str) -> None:
     value, expected = DECLARED[name]
     assert vars(round_trip(codec_for(type(value), value), value)) == expected
+
+
+def hashed(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()
+
+
+def user(*rules: Any) -> Any:
+    return model(user=(Annotated[(str, *rules)], "", "ann"))
+
+
+ONE_WAY = {
+    "a hash": (user(PlainSerializer(hashed)), {"user": hashed("ann")}),
+    "a prefix": (user(PlainSerializer(lambda one: f"/users/{one}")), {"user": "/users/ann"}),
+    "a hash in a validator": (user(AfterValidator(hashed)), {"user": "ann"}),
+    "a scale": (cents(kind=Annotated[int, PlainSerializer(lambda one: one // 100)]), {"total_cents": 2}),
+    "a hash in a list": (
+        model(users=(list[Annotated[str, PlainSerializer(hashed)]], [], ["ann"])),
+        {"users": [hashed("ann")]},
+    ),
+    "a model serializer": (Reshaped(cents=250), {"amount": 250}),
+}
+
+
+@formats
+@pytest.mark.parametrize("name", ONE_WAY)
+def test_a_class_may_convert_a_field_without_an_inverse(codec_for: Format, name: str) -> None:
+    value, expected = ONE_WAY[name]
+    codec = codec_for(type(value), value)
+    assert codec_for(dict, expected).decode(codec.encode(value), codec.source().text) == expected
 
 
 @formats

@@ -39,18 +39,11 @@ class AvroCodec:
         payload = self._write(value)
         if self._round_trip is not None and self._round_trip.is_needed:
             try:
-                received = self._read(payload)
+                received = self.decode(payload, self._text)
             except Exception:  # The class is only for writing, and decoding with it fails too.
                 return payload
             self._round_trip.check(value, received)
-            self._round_trip.check_payload(value, received, payload, self._write, self._read, self._parse)
         return payload
-
-    def _read(self, payload: bytes) -> Any:
-        return self.decode(payload, self._text)
-
-    def _parse(self, payload: bytes) -> Any:
-        return self._fastavro.schemaless_reader(io.BytesIO(payload), self._schema.parsed)
 
     def _write(self, value: Any) -> bytes:
         if self._adapter is not None:
@@ -65,7 +58,7 @@ class AvroCodec:
     def decode(self, payload: bytes, writer: str) -> Any:
         written = self._writer(writer)
         if written is self._schema and not written.has_choices:
-            value = self._parse(payload)
+            value = self._fastavro.schemaless_reader(io.BytesIO(payload), written.parsed)
         else:
             value = Reader(payload, self._identify).read(self._schema.root, written.root, "value")
         return value if self._adapter is None else self._adapter.validate(value)

@@ -81,7 +81,6 @@ class JsonCodec:
                 raise
         else:
             self._round_trip.check(value, received)
-            self._round_trip.check_payload(value, received, payload, self._write, self._read, json.loads)
         return payload
 
     def decode(self, payload: bytes, writer: str) -> Any:

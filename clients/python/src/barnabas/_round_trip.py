@@ -1,22 +1,18 @@
-"""Rejects a value that its own class would read as another one.
+"""Rejects a value of which pydantic would lose a part by accident.
 
-A class may exclude, mask or normalize a field on purpose. Such a rule changes nothing when it is applied again, unlike
-a conversion without an inverse.
+Serializers and validators are not compared: they may hash, scale, mask or reshape a value on purpose.
 """
 
 from __future__ import annotations
 
 import enum
 import math
-from collections import Counter, defaultdict
-from collections.abc import Callable
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 
 from ._adapter import Adapter, Field, Layout, Node
 from ._codecs import members, nodes_in
 
-_TEXT_RULES = ("strip_whitespace", "to_lower", "to_upper", "str_strip_whitespace", "str_to_lower", "str_to_upper")
 _TIME_FORMATS = ("ser_json_temporal", "ser_json_timedelta")
 
 
@@ -28,17 +24,14 @@ class RoundTrip:
         self._writes_non_finite = any(node.get("ser_json_inf_nan") in ("strings", "constants") for node in nodes)
         self._is_polymorphic = any(node.get("polymorphic_serialization") is True for node in nodes)
         # A serializer's "function" is the function itself, and a validator's is a dictionary.
-        self._has_validators = any(
-            isinstance(node.get("function"), dict) and "function" in node["function"] for node in nodes
-        ) or any(node.get(key) for node in nodes for key in ("post_init", "custom_init", *_TEXT_RULES))
-        self._may_normalize = self._has_validators and not any(map(_has_serializer, adapter.of_type("model")))
-        self._has_functions = self._has_validators or any(map(_has_serializer, nodes))
-        self._converts = (
-            self._has_functions
-            or adapter.rewrites_input
-            or adapter.validator is not adapter.pydantic
-            or any(key in node for node in nodes for key in _TIME_FORMATS)
+        self._has_functions = any(
+            (isinstance(node.get("function"), dict) and "function" in node["function"])
+            or _has_serializer(node)
+            or node.get("post_init")
+            or node.get("custom_init")
+            for node in nodes
         )
+        self._has_time_format = any(key in node for node in nodes for key in _TIME_FORMATS)
         self._fragile = {
             id(one) for layout in adapter.layouts.values() for one in layout.fields if _is_fragile(layout, one)
         }
@@ -49,51 +42,16 @@ class RoundTrip:
             if any(map(_is_duck_typed, nodes_in(one.node)))
         }
         self.is_needed = (
-            self._converts
-            or self._is_polymorphic
+            self._is_polymorphic
+            or adapter.rewrites_input
+            or adapter.validator is not adapter.pydantic
             or bool(self._fragile or self._duck_typed)
             or any(node.get("serialization_exclude_if") for node in nodes)
         )
-        """Whether the class itself can change a value, apart from the format."""
-
-    def check_payload(
-        self,
-        value: Any,
-        received: Any,
-        payload: bytes,
-        write: Callable[[Any], bytes],
-        read: Callable[[bytes], Any],
-        parse: Callable[[bytes], Any],
-    ) -> None:
-        """Compares the payload with that of the received value, which ignores all that the class omits on purpose."""
-        if not self._converts:
-            return
-        try:
-            if (rewritten := write(received)) == payload:
-                return
-        except Exception:  # A serializer or computed field needs state that is not written.
-            return
-        first, second = _scalars(parse(payload)), _scalars(parse(rewritten))
-        changed = [path for path in {**first, **second} if first[path] != second[path]]
-        if changed and self._may_normalize:
-            try:
-                third = _scalars(parse(write(read(rewritten))))
-                changed = [path for path in changed if second[path] != third[path]]
-            except ValueError:
-                pass
-        if changed:  # Rules that use the clock or random numbers differ in each run.
-            first_again, second_again = _scalars(parse(write(value))), _scalars(parse(write(read(payload))))
-            changed = [one for one in changed if (first[one], second[one]) == (first_again[one], second_again[one])]
-        computed = {key for layout in self._adapter.layouts.values() for key in layout.computed}
-        for path in changed:
-            if computed.isdisjoint(path):
-                raise ValueError(
-                    f"{'.'.join(('value', *path))} would be read as another value. Give its serializer a validator"
-                    " that reverses it, or convert it before you create the value"
-                )
+        """Whether the class itself can lose a value, apart from the format."""
 
     def check(self, sent: Any, received: Any, path: str = "value", is_duck_typed: bool = False) -> None:
-        """Compares the parts that a payload does not show. `received` is None if the class cannot read it."""
+        """Compares a value with what its class reads. `received` is None if the class cannot read it."""
         if self._is_json:
             self._check_json_scalar(sent, received, path)
         if type(sent) in (str, int, float, bool) or sent is None:
@@ -123,8 +81,17 @@ class RoundTrip:
             raise ValueError(f"{path} would be read as other bytes")
         elif isinstance(sent, enum.Enum) and isinstance(received, enum.Enum) and type(sent) is not type(received):
             raise _other_class(sent, received, path)
-        elif _is_naive(sent) and isinstance(received, datetime) and received.tzinfo and not self._has_functions:
+        elif self._has_functions:  # They may convert a time.
+            return
+        elif _is_naive(sent) and isinstance(received, datetime) and received.tzinfo:
             raise ValueError(f"{path} has no time zone, but would be read with one. Use an aware datetime")
+        elif (
+            self._has_time_format
+            and isinstance(sent, timedelta)
+            and isinstance(received, timedelta)
+            and sent != received
+        ):
+            raise ValueError(f"{path} would be read as {received}. Write durations in seconds, or with a serializer")
 
     def _may_be_read_as(self, sent: Any, received: Any) -> bool:
         kinds = {type(received), _origin(received)}
@@ -192,24 +159,3 @@ def _other_class(sent: Any, received: Any, path: str) -> ValueError:
 def _origin(value: Any) -> Any:
     """The class of a value, without the parameters of a generic model."""
     return getattr(value, "__pydantic_generic_metadata__", {}).get("origin") or type(value)
-
-
-def _scalars(tree: Any) -> dict[tuple[str, ...], Counter[Any]]:
-    """The scalars of a parsed payload, by path. The items of a list share a path, because a set has no fixed order."""
-    found: dict[tuple[str, ...], Counter[Any]] = defaultdict(Counter)
-
-    def add(node: Any, path: tuple[str, ...]) -> None:
-        if isinstance(node, dict):
-            for key, one in node.items():
-                add(one, (*path, key))
-        elif isinstance(node, list):
-            for one in node:
-                add(one, path)
-        elif isinstance(node, str):
-            # A serializer for naive UTC times appends "Z", also to the aware time that its output is read as.
-            found[path][node.replace("+00:00Z", "Z")] += 1
-        else:
-            found[path][node if node == node else "NaN"] += 1
-
-    add(tree, ())
-    return found

@@ -1,7 +1,7 @@
 // Package fields finds the struct fields that an encoder would drop although the program means them to be written.
 //
-// A field is omitted on purpose if its tag is "-", if it is unexported and has no tag, or if a field of the same Go name
-// hides it.
+// A field is omitted on purpose if its tag is "-", if it is unexported and has no tag, if a field of the same Go name
+// hides it, or if an empty struct takes its name.
 package fields
 
 import (
@@ -30,9 +30,10 @@ func (d *Dropped) AddIfTaggedUnexported(field reflect.StructField, tagKey string
 	}
 }
 
-// AddConflict adds a field whose name in the payload belongs to the winner, unless the winner hides it in Go too.
+// AddConflict adds a field whose name in the payload belongs to the winner, unless the winner hides it on purpose.
 func (d *Dropped) AddConflict(field, winner reflect.StructField, name string) {
-	if field.Name != winner.Name || len(field.Index) <= len(winner.Index) {
+	isEmpty := winner.Type.Size() == 0 || winner.Type.Kind() == reflect.Pointer && winner.Type.Elem().Size() == 0
+	if field.Name != winner.Name && !isEmpty || len(field.Index) <= len(winner.Index) {
 		*d = append(*d, droppedField{field, winner.Index, fmt.Sprintf("field %s has the name %q too. Rename one", winner.Name, name)})
 	}
 }
