@@ -1,5 +1,6 @@
 /** A persistent query keeps its position and its state together while it is paused, on a standby, and as topics grow. */
 import type { BarnabasClient } from '@barnabas/client';
+import { isRetainedOffset } from '@barnabas/protocol';
 import { endOf, link, problemsOf } from '../support/mirrors';
 import { Nodes, until } from '../support/nodes';
 
@@ -41,24 +42,52 @@ beforeAll(async () => {
 }, 180_000);
 afterAll(() => nodes?.close(), 180_000);
 
-test('a paused query processes nothing, and stays in its group so that its offsets do not expire', async () => {
-  const members = async () => {
-    const groups = (await west.admin().listGroups()).map(({ groupId }) => groupId);
-    const described = await west.admin().describeGroups(groups.filter((id) => id.startsWith('sql-totals')));
-    return described.flatMap((group) => group.members.map(({ memberId }) => memberId));
-  };
-  const before = await members();
-  await sql(west, 'PAUSE totals');
-  // Once this later query runs, the node has applied the pause.
-  await sql(west, 'CREATE STREAM copied AS SELECT n FROM clicks');
-  const copied = async () => (await sql(west, 'SELECT n FROM copied')).length === clicks;
-  await until(copied);
+async function groupOf(name: string): Promise<string> {
+  const groups = await west.admin().listGroups();
+  return groups.find(({ groupId }) => groupId.startsWith(`sql-${name}-`))?.groupId ?? '';
+}
+
+/** Returns the query's group once it is empty. */
+async function pause(name: string): Promise<string> {
+  await sql(west, `PAUSE ${name}`);
+  await until(async () => (await groupOf(name)) !== '');
+  const groupId = await groupOf(name);
+  await until(async () => (await west.admin().describeGroups([groupId]))[0]?.members.length === 0);
+  return groupId;
+}
+
+const isRetained = async (groupId: string): Promise<boolean> =>
+  (await west.admin().listGroupOffsets(groupId)).some(({ metadata }) => isRetainedOffset(metadata));
+
+test('a paused query processes nothing, and leaves its group, whose offsets do not expire', async () => {
+  expect(await isRetained(await pause('totals'))).toBe(true);
   await click(west);
-  await until(copied);
   expect(await sql(west, 'SELECT c FROM totals')).toEqual([{ c: clicks - 1 }]);
-  expect([before.length, await members()]).toEqual([1, before]);
-  await sql(west, 'TERMINATE copied');
   await sql(west, 'RESUME totals');
+  await expectExactCount(west);
+});
+
+test('a paused query resumes from the offsets to which it was reset', async () => {
+  const seen = async () => (await sql(west, 'SELECT c FROM recount'))[0]?.['c'];
+  await sql(west, 'CREATE TABLE recount AS SELECT n > 0 AS k, count(*) AS c FROM clicks GROUP BY n > 0');
+  await until(async () => (await seen()) === clicks);
+  await west.admin().alterGroupOffsets(await pause('recount'), [{ topic: 'clicks', partition: 0, offset: 0 }]);
+  await sql(west, 'RESUME recount');
+  await until(async () => (await seen()) === 2 * clicks);
+  await sql(west, 'TERMINATE recount');
+});
+
+test('the offsets that an earlier release committed for a paused query are retained', async () => {
+  const groupId = await pause('totals');
+  const committed = await west.admin().listGroupOffsets(groupId);
+  const unmarked = committed.map(({ topic, partition, offset }) => ({ topic, partition, offset, metadata: 'old' }));
+  await west.admin().alterGroupOffsets(groupId, unmarked);
+  await sql(west, 'RESUME totals');
+  await until(async () => (await queryOf(west)).includes('RUNNING'));
+  await pause('totals');
+  await until(() => isRetained(groupId));
+  await sql(west, 'RESUME totals');
+  await click(west);
   await expectExactCount(west);
 });
 

@@ -2,15 +2,14 @@
  * Runs the queries stored in `_sql`. Each is a streams application whose tasks are shared among all nodes that run
  * queries. A failed query is restarted with increasing backoff.
  *
- * A paused query stays in its group, so that it resumes without a rebalance, and so that offsets which an earlier
- * release committed do not expire.
+ * A paused query leaves its group, so that its offsets can be reset. They do not expire (retained-offsets.ts).
  */
 import path from 'node:path';
 import type { BarnabasClient } from '@barnabas/client';
 import { messageOf, sleep } from '@barnabas/common';
 import type { Logger, Timer, Timers } from '@barnabas/common';
 import { DISPOSABLE, removePath } from '@barnabas/common/file-removal';
-import { BarnabasError, toBarnabasError } from '@barnabas/protocol';
+import { BarnabasError, isRetainedOffset, RETAINED_OFFSET, toBarnabasError } from '@barnabas/protocol';
 import { PartitionCountError, Streams, StreamsBuilder } from '@barnabas/streams';
 import type { StreamsOptions } from '@barnabas/streams';
 import { parseStatements } from '../language/parser.js';
@@ -71,6 +70,9 @@ export class QueryRunner {
   readonly #ending = new Map<string, Promise<void>>();
   /** Why queries may not run, by application id. */
   #revoked: ReadonlyMap<string, string> = new Map();
+  /** The paused queries that have left their group, and whether their offsets still have to be checked. */
+  readonly #paused = new Map<string, { isUnchecked: boolean }>();
+  #definitions: Definitions | undefined;
   #isClosed = false;
 
   constructor(private readonly parts: QueryRunnerParts) {}
@@ -81,6 +83,7 @@ export class QueryRunner {
    */
   follow(definitions: Definitions): void {
     if (this.#isClosed) return;
+    this.#definitions = definitions;
     const wanted = new Map(
       definitions.all.flatMap((definition) =>
         definition.query === undefined || this.#isMirrored(definition)
@@ -100,11 +103,46 @@ export class QueryRunner {
     }
     this.#revoked = revoked;
     for (const id of this.#running.keys()) if (!wanted.has(id)) void this.#end(id);
+    for (const id of this.#paused.keys()) if (wanted.get(id)?.query?.isPaused !== true) this.#paused.delete(id);
     for (const [id, definition] of wanted) {
-      const catalog = (name: string) => definitions.relation(name);
-      const running = this.#running.get(id) ?? new RunningQuery(definition, catalog, this.parts);
-      this.#running.set(id, running);
-      running.setPaused(definition.query?.isPaused === true);
+      const ending = this.#ending.get(id);
+      if (this.#mayLeave(id, definition)) void this.#leave(id);
+      // A resumed query must wait until its stores have been closed.
+      else if (ending !== undefined) void ending.then(() => this.follow(this.#definitions ?? definitions));
+      else {
+        const catalog = (name: string) => definitions.relation(name);
+        const running = this.#running.get(id) ?? new RunningQuery(definition, catalog, this.parts);
+        this.#running.set(id, running);
+        running.setPaused(definition.query?.isPaused === true);
+      }
+    }
+  }
+
+  /** A query that starts at the end of its input first joins its group, to commit that position. */
+  #mayLeave(id: string, { query }: Definition): boolean {
+    if (query?.isPaused !== true) return false;
+    const state = this.#running.get(id)?.state.state ?? 'STARTING';
+    return this.#paused.has(id) || query.from !== 'latest' || state !== 'STARTING';
+  }
+
+  /** Stops a paused query. If releases before 0.4.0 committed all of its offsets, it marks them as retained. */
+  async #leave(id: string): Promise<void> {
+    const paused = this.#paused.get(id) ?? { isUnchecked: true };
+    this.#paused.set(id, paused);
+    if (!paused.isUnchecked) return;
+    paused.isUnchecked = false;
+    await this.#end(id);
+    try {
+      const admin = this.parts.client.admin();
+      const offsets = await admin.listGroupOffsets(id);
+      if (offsets.length === 0 || offsets.some(({ metadata }) => isRetainedOffset(metadata))) return;
+      await admin.alterGroupOffsets(
+        id,
+        offsets.map(({ topic, partition, offset }) => ({ topic, partition, offset, metadata: RETAINED_OFFSET })),
+      );
+    } catch (error) {
+      // Other nodes may still be in the group. The next `follow` tries again.
+      paused.isUnchecked = toBarnabasError(error).errorName !== 'GROUP_ID_NOT_FOUND';
     }
   }
 
