@@ -1,16 +1,28 @@
 /** The schema of an object in a user-supplied JSON file. */
 import { isObject } from '@barnabas/common/values';
-import { COMMENT_KEY } from '@barnabas/file-formats/json-document';
 import { z } from 'zod';
 
-/** An object without unknown keys, which may be instructions. Comments and the `ignored` keys are dropped. */
+/** `name` is the key in lower case, without separators. */
+type IsInstruction = (name: string, object: Readonly<Record<string, unknown>>) => boolean;
+
+const DRY_RUN = /^(dryrun|validateonly)$/;
+
+/**
+ * An object whose unknown keys are ignored, as in Kafka's tools. A key is rejected if it is an instruction without which
+ * the command would do something else than its author meant: a request for a dry run, or one that `isInstruction` finds.
+ */
 export function knownKeys<Shape extends z.ZodRawShape>(
   shape: Shape,
-  ignored: readonly string[] = [],
+  isInstruction: IsInstruction = () => false,
 ): z.ZodType<z.infer<z.ZodObject<Shape>>> {
-  const isKept = ([key]: readonly [string, unknown]): boolean => !COMMENT_KEY.test(key) && !ignored.includes(key);
-  return z.preprocess(
-    (value) => (isObject(value) ? Object.fromEntries(Object.entries(value).filter(isKept)) : value),
-    z.strictObject(shape),
-  );
+  const withoutRemarks = (object: Readonly<Record<string, unknown>>): unknown => {
+    const isKept = ([key, value]: readonly [string, unknown]): boolean => {
+      if (Object.hasOwn(shape, key)) return true;
+      const name = key.toLowerCase().replaceAll(/[\s._-]/g, '');
+      const isSet = value !== false && value !== null && !(Array.isArray(value) && value.length === 0);
+      return isSet && (DRY_RUN.test(name) || isInstruction(name, object));
+    };
+    return Object.fromEntries(Object.entries(object).filter(isKept));
+  };
+  return z.preprocess((value) => (isObject(value) ? withoutRemarks(value) : value), z.strictObject(shape));
 }

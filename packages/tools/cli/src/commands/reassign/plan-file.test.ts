@@ -4,6 +4,9 @@ const planWith = (fields: string) => `{"partitions":[{"topic":"t","partition":0,
 
 test.each([
   [',"observers":[3]', 'observers'],
+  [',"observer":[3]', 'observer'],
+  [',"logDirs":["/a","/b"]', 'logDirs'],
+  [',"dry_run":true', 'dry_run'],
   [',"replicas":[3]', 'has the key "replicas" twice'],
 ])('rejects a plan with %s, which would drop replicas by mistake', (fields, message) => {
   expect(() => parsePlan(planWith(fields), 'f')).toThrow(message);
@@ -14,7 +17,22 @@ test('accepts the JSON output of a rebalance', () => {
   expect(parsePlan(JSON.stringify({ brokers: [{ id: 1 }], copiedBytes: 5, partitions }), 'f')).toEqual(partitions);
 });
 
-test.each([',"observers":[]', ',"current":[1],"state":"complete"', ',"leader":1,"isr":[1]', ',"//":"a","//":"b"'])(
-  'accepts a plan with %s, which changes nothing',
-  (fields) => expect(parsePlan(planWith(fields), 'f')).toEqual([{ topic: 't', partition: 0, replicas: [1, 2] }]),
+test.each([
+  ',"observers":[]',
+  ',"current":[1],"state":"complete"',
+  ',"leader":1,"isr":[1]',
+  ',"//":"a","//":"b"',
+  ',"owner":"ann","size":5',
+  ',"old_replicas":[3]',
+  ',"servers":["a"]',
+  ',"dryRun":false',
+  ',"partition":0',
+  ',"tag":1,"tag":2',
+])('accepts a plan with %s, which changes nothing', (fields) =>
+  expect(parsePlan(planWith(fields), 'f')).toEqual([{ topic: 't', partition: 0, replicas: [1, 2] }]),
 );
+
+test('accepts extra keys at the top level', () => {
+  const partitions = [{ topic: 't', partition: 0, replicas: [1] }];
+  expect(parsePlan(JSON.stringify({ ticket: 'OPS-1', generated: { by: 'a' }, partitions }), 'f')).toEqual(partitions);
+});

@@ -1,5 +1,6 @@
 /** Reassignment plan files in the format of kafka-reassign-partitions. That tool's output is also accepted as input. */
 import { z } from 'zod';
+import { nearNames } from '@barnabas/common/config';
 import type { PartitionReplicas } from '@barnabas/metadata/placement';
 import { parseJson } from '@barnabas/file-formats/json-document';
 import { CliError } from '../../terminal/errors.js';
@@ -12,22 +13,6 @@ const id = z
   .int()
   .min(0)
   .max(2 ** 31 - 1);
-/** The JSON output of `rebalance` and `reassign verify` is a plan too, as is one made from a topic's description. */
-const REPORTED = ['brokers', 'copiedBytes', 'complete'];
-const REPORTED_FOR_PARTITION = [
-  ...['current', 'state', 'addingReplicas', 'removingReplicas'],
-  ...[
-    'leader',
-    'leaderEpoch',
-    'partitionEpoch',
-    'isr',
-    'eligibleLeaderReplicas',
-    'offlineReplicas',
-    'lostReplicas',
-    'lineage',
-  ],
-  ...['beginningOffset', 'endOffset', 'lag', 'replicaStates'],
-];
 const partitionSchema = knownKeys(
   {
     topic: z.string().min(1),
@@ -38,12 +23,10 @@ const partitionSchema = knownKeys(
     /** Confluent's tool always writes it. */
     observers: z.array(id).max(0, 'observers are not supported').optional(),
   },
-  REPORTED_FOR_PARTITION,
+  // A misspelled optional key would drop its directories or replicas.
+  (name) => nearNames(name, ['logdirs', 'observers'], 1).some((near) => near[0] === name[0]),
 );
-const planSchema = knownKeys(
-  { version: z.literal(1).default(1), partitions: z.array(partitionSchema).min(1) },
-  REPORTED,
-);
+const planSchema = knownKeys({ version: z.literal(1).default(1), partitions: z.array(partitionSchema).min(1) });
 
 export function formatPlan(partitions: readonly PartitionReplicas[]): string {
   return JSON.stringify({

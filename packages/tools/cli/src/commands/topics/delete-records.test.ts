@@ -64,3 +64,10 @@ test.each([
   expect(err).toContain(message);
   expect(code).toBe(1);
 });
+
+test('delete-records ignores extra keys that cannot limit the deletion', async () => {
+  const entry = { topic: 't', partition: 0, offset: 1, timestamp: 5, requestedBy: 'ann' };
+  const stdin = [Buffer.from(JSON.stringify({ ticket: 'OPS-1', partitions: [entry] }))];
+  await cli.run(['topics', 'delete-records', '--from-file', '-'], { stdin });
+  expect(await left()).toBe(7);
+});

@@ -128,15 +128,19 @@ const schema = knownKeys({
   version: z.literal(1).default(1),
   partitions: z
     .array(
-      knownKeys({
-        topic: z.string().min(1),
-        partition: z
-          .int()
-          .min(0)
-          .max(2 ** 31 - 1),
-        // -1 deletes all records.
-        offset: z.int().min(-1),
-      }),
+      knownKeys(
+        {
+          topic: z.string().min(1),
+          partition: z
+            .int()
+            .min(0)
+            .max(2 ** 31 - 1),
+          // -1 deletes all records.
+          offset: z.int().min(-1),
+        },
+        // Such a key may be meant to limit the deletion.
+        (name, { offset }) => offset === -1 && /^(timestamp|time|date|before|until|older|keep)/.test(name),
+      ),
     )
     .min(1),
 });
