@@ -2,6 +2,7 @@
 // path, so a clone that is copied or moved stays up to date. Size and modification time are only a shortcut for hashing.
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
+import os from 'node:os';
 import path from 'node:path';
 
 /** Beside the outputs, so that it survives a reinstallation of node_modules and is deleted with them. */
@@ -38,6 +39,20 @@ function readRecord(root) {
   }
 }
 
+/**
+ * Detects truncation and zeroed blocks. A checksum would not do, because the type checker rewrites outputs in place. Both
+ * compilers end a file with the name of its source map.
+ */
+function isIntact(output) {
+  try {
+    const bytes = fs.readFileSync(output);
+    return !bytes.includes(0) && /\.js\.map\s*$/.test(bytes.toString('latin1', Math.max(0, bytes.length - 10)));
+  } catch (error) {
+    if (['ENOENT', 'EIO'].includes(error.code)) return false;
+    throw error;
+  }
+}
+
 /** Replaces a file in one step, so that neither an interruption nor a concurrent reader sees a part of it. */
 export function writeAtomically(file, content) {
   const draft = `${file}.${process.pid}.draft`;
@@ -65,11 +80,19 @@ export function buildState(root) {
   const files = Object.keys(inputs).sort();
   const hasChanged = (file) => recorded[file]?.hash !== inputs[file].hash;
   const isAllStale = COMPILER_INPUTS.some(hasChanged);
-  // The type checker rewrites outputs in place, and leaves an empty file if it is killed meanwhile.
-  const isMissing = (output) => !fs.statSync(`${root}/${output}`, { throwIfNoEntry: false })?.size;
+  // Reading every output would slow down each command. A power cut, unlike a write, leaves the times of a file unchanged.
+  const recordedMs = fs.statSync(path.join(root, RECORD), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const hasRebooted = recordedMs < Date.now() - os.uptime() * 1000;
+  const isUsable = (output) => {
+    const stats = fs.statSync(`${root}/${output}`, { throwIfNoEntry: false });
+    if (stats === undefined) return false;
+    if (!hasRebooted && stats.ctimeMs <= recordedMs) return true;
+    isRecordCurrent = false;
+    return isIntact(`${root}/${output}`);
+  };
   const stale = files.filter((file) => {
     const output = outputOf(file);
-    return output !== undefined && (isAllStale || hasChanged(file) || isMissing(output));
+    return output !== undefined && (isAllStale || hasChanged(file) || !isUsable(output));
   });
   const removed = Object.keys(recorded).filter((file) => !(file in inputs));
   const write = (content) => writeAtomically(path.join(root, RECORD), JSON.stringify(content));

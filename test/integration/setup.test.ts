@@ -106,6 +106,18 @@ test('setup recompiles a changed source with an old timestamp, and one whose out
   expect(installations()).toBe(1);
 });
 
+test.each<[string, (bytes: Buffer) => Buffer]>([
+  ['zeroed in part', (bytes) => bytes.fill(0, 4, 12)],
+  ['truncated', (bytes) => bytes.subarray(0, 13)],
+])('setup rebuilds an output and a build record that are %s', (_, damage) => {
+  barnabas();
+  for (const name of ['bin.js', 'build-state.json']) {
+    const file = path.join(clone, 'packages/tools/cli/dist', name);
+    fs.writeFileSync(file, damage(fs.readFileSync(file)));
+    expect(barnabas()).toMatchObject({ out: 'one', err: expect.stringContaining('compiled 1 file') });
+  }
+});
+
 test('setup removes the build output and links of moved packages, and links them in their new folders', () => {
   barnabas();
   const scope = path.join(clone, 'node_modules', '@barnabas');

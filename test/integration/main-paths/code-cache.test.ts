@@ -56,6 +56,35 @@ test('programs share a cache, which survives a copy of the files and follows a f
   expect(load('packages/a.js')).toEqual(['moved', 1]);
 });
 
+test('a cache that is damaged or truncated at any place is not used there, and is rebuilt', () => {
+  write('damaged/main.js', `module.exports = require('./text.js') + '!';`);
+  write('damaged/text.js', `module.exports = 'intact';`);
+  const program = `const [file, root] = process.argv.slice(1), fs = require('node:fs'), assert = require('node:assert');
+    const cache = root + '/cache/modules';
+    async function start(afterOpening = () => {}) {
+      const loader = new (require(file).ModuleLoader)(root, cache);
+      afterOpening();
+      for (const name of ['/main.js', '/text.js']) delete require.cache[root + name];
+      assert.equal(loader.load(root + '/main.js'), 'intact!');
+      await loader.save();
+      return fs.readFileSync(cache);
+    }
+    start().then(async (intact) => {
+      for (let at = 0; at < intact.length; at += 37) {
+        const zeroed = Buffer.from(intact).fill(0, at, Math.min(at + 8, intact.length));
+        const flipped = Buffer.from(intact).fill(intact[at] ^ 1, at, at + 1);
+        for (const damaged of [zeroed, flipped, intact.subarray(0, at)]) {
+          if (damaged.equals(intact)) continue;
+          fs.writeFileSync(cache, damaged);
+          assert(!(await start()).equals(damaged), 'not rebuilt after damage at ' + at);
+        }
+        await start(() => fs.truncateSync(cache, at));
+      }
+      console.log('rebuilt');
+    });`;
+  expect(node(program, distOf('process/module-loader.js'), path.join(root, 'damaged'))).toBe('rebuilt\n');
+});
+
 test('a module that a plugin has imported, but not run yet, is complete when the program requires it', () => {
   write('packages/library.js', `exports.name = 'library';`);
   write('packages/host.js', `globalThis.useLibrary = () => require('./library.js').name;`);

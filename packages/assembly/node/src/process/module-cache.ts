@@ -2,11 +2,15 @@
  * The file in which module-loader.ts keeps sources, bytecode and resolved imports. A process reads only the modules that
  * it loads. The whole file is ignored if a manifest has changed, because manifests decide how specifiers resolve.
  *
- *   length of the index (uint32), the index (JSON), then the description (JSON), source and bytecode of each module
+ *   length of the index (uint32), its checksum (uint32), the index (JSON), then the description (JSON), source and bytecode of
+ *   each module
+ *
+ * V8 does not verify bytecode, so the index has the checksum of each module. A damaged module counts as missing.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import zlib from 'node:zlib';
 import { DISPOSABLE, removePath } from '@barnabas/common/file-removal';
 
 export interface CachedModule {
@@ -23,10 +27,11 @@ type Manifest = readonly [file: string, stamp: string, hash: string];
 interface Index {
   readonly root: string;
   readonly manifests: readonly Manifest[];
-  readonly modules: readonly (readonly [file: string, ...Sizes])[];
+  readonly modules: readonly (readonly [file: string, checksum: number, ...Sizes])[];
 }
 
-const LENGTH_BYTES = 4;
+const CHECKSUM_AT = 4;
+const HEADER_BYTES = 8;
 /** A draft of this age belongs to a process that was killed while it wrote. */
 const ABANDONED_MS = 3_600_000;
 
@@ -39,17 +44,27 @@ export function stampOf(file: string): string {
   return stats === undefined ? '' : `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`;
 }
 
+/** Node.js has the faster CRC from release 20.15 on. The name of the cache includes the release. */
+function checksumOf(bytes: Buffer): number {
+  return typeof zlib.crc32 === 'function'
+    ? zlib.crc32(bytes)
+    : createHash('sha1').update(bytes).digest().readUInt32BE(0);
+}
+
 function manifestAt(file: string): Manifest {
   const stamp = stampOf(file);
   return [file, stamp, stamp === '' ? '' : createHash('sha256').update(fs.readFileSync(file)).digest('base64')];
 }
 
 export class ModuleCache {
-  readonly #modules = new Map<string, { readonly position: number; readonly sizes: Sizes }>();
+  readonly #modules = new Map<
+    string,
+    { readonly position: number; readonly checksum: number; readonly sizes: Sizes }
+  >();
   readonly #manifests = new Map<string, Manifest>();
   #descriptor: number | undefined;
 
-  /** The cache starts empty if its file is missing, incomplete or outdated, or was copied from another installation. */
+  /** The cache starts empty if its file is missing, damaged or outdated, or was copied from another installation. */
   constructor(
     private readonly file: string,
     private readonly root: string,
@@ -92,8 +107,7 @@ export class ModuleCache {
     try {
       const content = this.#encode(collect());
       this.close();
-      // V8 does not verify bytecode, so the content must be on disk before the file has its name.
-      await fs.promises.writeFile(draft, content, { flush: true });
+      await fs.promises.writeFile(draft, content);
       await fs.promises.rename(draft, this.file);
     } finally {
       await removePath(draft, DISPOSABLE.temporary);
@@ -108,18 +122,21 @@ export class ModuleCache {
   }
 
   #readIndex(fileBytes: number): boolean {
-    const indexBytes = this.#read(0, LENGTH_BYTES).readUInt32BE(0);
+    const header = this.#read(0, HEADER_BYTES);
+    const indexBytes = header.readUInt32BE(0);
     if (indexBytes > fileBytes) return false;
-    const { root, manifests, modules } = JSON.parse(this.#read(LENGTH_BYTES, indexBytes).toString()) as Index;
+    const index = this.#read(HEADER_BYTES, indexBytes);
+    if (header.readUInt32BE(CHECKSUM_AT) !== checksumOf(index)) return false;
+    const { root, manifests, modules } = JSON.parse(index.toString()) as Index;
     for (const stored of manifests) {
       const [file, stamp, hash] = stored;
       const current = stampOf(file) === stamp ? stored : manifestAt(file);
       if (current[2] !== hash) return false;
       this.#manifests.set(file, current);
     }
-    let position = LENGTH_BYTES + indexBytes;
-    for (const [file, ...sizes] of modules) {
-      this.#modules.set(file, { position, sizes });
+    let position = HEADER_BYTES + indexBytes;
+    for (const [file, checksum, ...sizes] of modules) {
+      this.#modules.set(file, { position, checksum, sizes });
       position += sizes[0] + sizes[1] + sizes[2];
     }
     return root === this.root && position === fileBytes;
@@ -129,7 +146,14 @@ export class ModuleCache {
     const module = this.#modules.get(file);
     if (module === undefined) return undefined;
     const [description, source, bytecode] = module.sizes;
-    const bytes = this.#read(module.position, description + source + bytecode);
+    let bytes: Buffer;
+    try {
+      bytes = this.#read(module.position, description + source + bytecode);
+    } catch {
+      // The file was truncated while it was open, or the disk cannot read it.
+      return undefined;
+    }
+    if (checksumOf(bytes) !== module.checksum) return undefined;
     const end = description + source;
     return [bytes.subarray(0, description), bytes.subarray(description, end), bytes.subarray(end)];
   }
@@ -137,7 +161,7 @@ export class ModuleCache {
   #read(position: number, length: number): Buffer {
     const bytes = Buffer.allocUnsafe(length);
     if (fs.readSync(this.#descriptor ?? -1, bytes, 0, length, position) === length) return bytes;
-    throw new Error(`The cache of compiled code ${this.file} is incomplete. Delete it.`);
+    throw new Error(`The cache of compiled code ${this.file} is incomplete`);
   }
 
   #encode(added: ReadonlyMap<string, CachedModule>): Buffer {
@@ -151,12 +175,19 @@ export class ModuleCache {
     const index: Index = {
       root: this.root,
       manifests: [...this.#manifests.values()],
-      modules: Array.from(parts, ([file, [first, second, third]]) => [file, first.length, second.length, third.length]),
+      modules: Array.from(parts, ([file, [first, second, third]]) => [
+        file,
+        checksumOf(Buffer.concat([first, second, third])),
+        first.length,
+        second.length,
+        third.length,
+      ]),
     };
     const text = Buffer.from(JSON.stringify(index));
-    const length = Buffer.alloc(LENGTH_BYTES);
-    length.writeUInt32BE(text.length);
-    return Buffer.concat([length, text, ...[...parts.values()].flat()]);
+    const header = Buffer.alloc(HEADER_BYTES);
+    header.writeUInt32BE(text.length);
+    header.writeUInt32BE(checksumOf(text), CHECKSUM_AT);
+    return Buffer.concat([header, text, ...[...parts.values()].flat()]);
   }
 
   async #removeAbandonedDrafts(): Promise<void> {
