@@ -6,12 +6,12 @@ import type { BarnabasClient, TopicPartition } from '@barnabas/client';
 import { countRecordsFrom, totalRecords } from '@barnabas/client/internals';
 import { every } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
-import type { StateStoreFactory } from '@barnabas/store';
 import type { StateStore } from '../state/stores.js';
 import type { Topology } from '../topology/topology.js';
 import type { SubTopology } from '../topology/nodes.js';
 import { partitionName } from '../queries/instances.js';
 import type { GroupView, Instances } from '../queries/instances.js';
+import type { LocalStores } from '../restoration/local-stores.js';
 import { DiskState } from '../restoration/disk-state.js';
 import { describeChangelog, changelogName, sourceTopics, taskCount } from '../topics/internal-topics.js';
 import type { PartitionCounts, TopicNames } from '../topics/internal-topics.js';
@@ -38,7 +38,7 @@ export interface LocalStateParts {
   readonly options: {
     readonly applicationId: string;
     readonly stateDir: string;
-    readonly stores: StateStoreFactory;
+    readonly stores: LocalStores;
     readonly numStandbyReplicas: number;
     readonly stateCleanupDelayMs: number;
     readonly onRestore?: (progress: RestoreProgress) => void;

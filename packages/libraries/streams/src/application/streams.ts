@@ -11,7 +11,6 @@ import { deferred, every, noMetrics, toError } from '@barnabas/common';
 import type { Clock, Deferred, Timer, Timers } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
 import { stateStoreFactory } from '@barnabas/store';
-import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../records/errors.js';
 import type { KeyValueStore, SessionStore, StateStore, WindowStore } from '../state/stores.js';
 import type { VersionedKeyValueStore } from '../state/versioned-store.js';
@@ -22,6 +21,8 @@ import type { SubTopology } from '../topology/nodes.js';
 import type { FailedRecord, OutputRecord } from '../topology/stream-task.js';
 import { CacheMemory } from '../topology/update-cache.js';
 import { commitMetadata, committedCounts } from '../tasks/commit-metadata.js';
+import { localStores } from '../restoration/local-stores.js';
+import type { LocalStores } from '../restoration/local-stores.js';
 import { GlobalStores } from '../restoration/global-stores.js';
 import { DeletedInputs } from '../topics/deleted-inputs.js';
 import { IdleInputs } from '../tasks/idle-inputs.js';
@@ -104,7 +105,7 @@ const MAX_RECOVERIES_AFTER_REJECTION = 200;
  */
 export class Streams {
   readonly #topology: Topology;
-  readonly #options: StreamsOptions & typeof DEFAULTS & { readonly stores: StateStoreFactory };
+  readonly #options: Omit<StreamsOptions, 'stores'> & typeof DEFAULTS & { readonly stores: LocalStores };
   readonly #client: BarnabasClient;
   readonly #clock: Clock;
   readonly #timers: Timers;
@@ -149,7 +150,11 @@ export class Streams {
     }
     if (options.ensureExplicitInternalResourceNaming === true) assertExplicitNames(topology);
     this.#topology = topology;
-    this.#options = { ...DEFAULTS, stores: stateStoreFactory, ...options };
+    this.#options = {
+      ...DEFAULTS,
+      ...options,
+      stores: localStores(options.stores ?? stateStoreFactory, noticesOf(options)),
+    };
     this.#isExactlyOnce = options.processingGuarantee === 'exactly_once_v2';
     const { statestoreCacheMaxBytes: cacheBytes = 0 } = options;
     if (!Number.isSafeInteger(cacheBytes) || cacheBytes < 0) {

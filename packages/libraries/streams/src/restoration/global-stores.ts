@@ -10,7 +10,6 @@ import { partitionForKey } from '@barnabas/client';
 import type { BarnabasClient, Consumer, TopicPartition } from '@barnabas/client';
 import { deferred, every, toError } from '@barnabas/common';
 import type { Timer, Timers } from '@barnabas/common';
-import type { StateStoreFactory } from '@barnabas/store';
 import { internalLoop } from '@barnabas/client/internals';
 import { StreamsError } from '../records/errors.js';
 import type { StateStore } from '../state/stores.js';
@@ -19,6 +18,7 @@ import type { SubTopology } from '../topology/nodes.js';
 import { handleFailure } from '../topology/dead-letters.js';
 import { StreamTask } from '../topology/stream-task.js';
 import type { FailureHandler } from '../topology/stream-task.js';
+import type { LocalStores } from './local-stores.js';
 import { DiskState } from './disk-state.js';
 import { sourceTopics } from '../topics/internal-topics.js';
 import type { StreamsOptions } from '../options/options.js';
@@ -28,7 +28,7 @@ interface Parts {
   readonly applicationId: string;
   readonly client: BarnabasClient;
   readonly stateDir: string;
-  readonly stores: StateStoreFactory;
+  readonly stores: LocalStores;
   readonly processingGuarantee?: StreamsOptions['processingGuarantee'];
   /** Handles records that cannot be deserialized. */
   readonly onFailure: FailureHandler;

@@ -7,10 +7,10 @@
  */
 import type { TopicPartition } from '@barnabas/client';
 import { sleep } from '@barnabas/common';
-import type { StateStoreFactory } from '@barnabas/store';
 import { StateBuffer } from '../state/state-buffer.js';
 import type { StateStore, StoreSpec } from '../state/stores.js';
 import type { SubTopology } from '../topology/nodes.js';
+import type { LocalStores } from './local-stores.js';
 import { DiskState } from './disk-state.js';
 import type { CopyPosition, RestoreProgress } from '../options/options.js';
 import { needsWholeChangelog, restore } from './restore.js';
@@ -49,7 +49,7 @@ export interface StandbyTask {
 }
 
 export interface StandbysParts {
-  readonly stores: StateStoreFactory;
+  readonly stores: LocalStores;
   readonly locationOf: (taskId: string, store: string) => string;
   readonly changelogs: Changelogs;
   readonly changelogOf: (store: string) => string | undefined;

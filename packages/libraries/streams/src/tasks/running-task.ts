@@ -10,7 +10,6 @@
  */
 import { toError } from '@barnabas/common';
 import type { Clock } from '@barnabas/common';
-import type { StateStoreFactory } from '@barnabas/store';
 import { StreamsError } from '../records/errors.js';
 import type { StateReader } from '../state/state-buffer.js';
 import type { StateStore, StoreSpec } from '../state/stores.js';
@@ -18,6 +17,7 @@ import type { SubTopology } from '../topology/nodes.js';
 import { PartitionGroup } from '../topology/partition-group.js';
 import { StreamTask } from '../topology/stream-task.js';
 import type { InputRecord, StoreChanges, TaskParts } from '../topology/stream-task.js';
+import type { LocalStores } from '../restoration/local-stores.js';
 import { DiskState } from '../restoration/disk-state.js';
 import type { RestoreProgress } from '../options/options.js';
 import type { Outputs } from './outputs.js';
@@ -34,7 +34,7 @@ export interface RunningTaskParts {
   /** The topics whose partition is assigned to this instance. The task waits for each that has unread records. */
   readonly inputs: readonly string[];
   readonly directory: string;
-  readonly stores: StateStoreFactory;
+  readonly stores: LocalStores;
   readonly outputs: Outputs;
   readonly changelogs: Changelogs;
   /** Closes the local standby or warm-up replica of the task's state. */
