@@ -58,10 +58,11 @@ export class Leader implements Role {
     return this.#advanceCommit();
   }
 
-  tick(): Transition {
+  tick(missedTicks: number): Transition {
     const { node } = this;
     this.followers.tick();
-    if (++this.#heartbeatElapsed >= node.options.heartbeatTicks) {
+    this.#heartbeatElapsed += 1 + missedTicks;
+    if (this.#heartbeatElapsed >= node.options.heartbeatTicks) {
       this.#heartbeatElapsed = 0;
       this.#heartbeatDue = true;
     }

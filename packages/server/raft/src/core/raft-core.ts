@@ -89,9 +89,12 @@ export class RaftCore {
     this.#check();
   }
 
-  /** Advances the logical clock by one tick. */
-  tick(): void {
-    this.#follow(this.#role.tick());
+  /**
+   * Advances the logical clock by one tick. `missedTicks` have also elapsed while the process was busy. They count toward
+   * the next heartbeat, but toward no timeout, because the messages of that time may not have been read yet.
+   */
+  tick(missedTicks = 0): void {
+    this.#follow(this.#role.tick(missedTicks));
     this.#check();
   }
 

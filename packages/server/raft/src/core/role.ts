@@ -11,7 +11,7 @@ export interface Role {
   readonly name: RoleName;
   /** Called once, on entering the role. */
   enter(): Transition;
-  tick(): Transition;
+  tick(missedTicks: number): Transition;
   /** Handles a message of the current term, or a pre-vote response. Vote requests are handled elsewhere. */
   step(message: Message): Transition;
 }

@@ -292,3 +292,25 @@ describe('restoring the state machine', () => {
     await quorum.stop();
   });
 });
+
+describe('a leader whose event loop is busy', () => {
+  /** Runs turns of this length, each of which fires the timers that are due. */
+  async function leadThrough(turnMs: number, turns: number): Promise<void> {
+    const quorum = await TestQuorum.started(3);
+    const { id, node } = await quorum.untilLeader();
+    const { term } = node.status;
+    for (let count = 0; count < turns; count++) {
+      const resume = quorum.freeze(id);
+      await quorum.run(turnMs);
+      resume();
+    }
+    await quorum.run(2_000);
+    const after = node.status;
+    await quorum.stop();
+    expect(after).toMatchObject({ role: 'leader', term });
+  }
+
+  it('keeps its leadership through one stall below the election timeout', () => leadThrough(800, 1));
+
+  it.each([300, 800])('keeps its leadership through many turns of %d ms', (turnMs) => leadThrough(turnMs, 45));
+});

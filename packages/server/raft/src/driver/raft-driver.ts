@@ -362,13 +362,15 @@ export class RaftDriver implements RaftNode {
   }
 
   #scheduleTick(): void {
+    const { clock, tickMs } = this.parts;
+    const dueMs = clock.monotonic() + tickMs;
     const tick = this.#input(() => {
       this.#scheduleTick();
-      this.parts.core.tick();
+      this.parts.core.tick(Math.max(0, Math.floor((clock.monotonic() - dueMs) / tickMs)));
       this.#replacement.tick();
       this.#storeCommitIndex();
     });
-    this.#timer = this.parts.timers.after(this.parts.tickMs, tick);
+    this.#timer = this.parts.timers.after(tickMs, tick);
   }
 
   /** Costs at most one sync per heartbeat interval. No other node can overwrite the log of a sole voter. */
