@@ -48,3 +48,9 @@ test('rejects a gateway heartbeat without an address', () => {
   const request = { set: 'one', incarnationId: 'a', address: undefined, leaving: false };
   expect(() => leases.recordHeartbeat(request, 0)).toThrow('host and port');
 });
+
+test('responses are partial for one lease period after DNS caches have stopped hiding a restarted controller', () => {
+  leases = new GatewayLeases(30_000);
+  for (let nowMs = 0; nowMs < 30_000 + GATEWAY_LEASE_MS; nowMs += 500) expect(heartbeat('a', nowMs).partial).toBe(true);
+  expect(heartbeat('a', 30_000 + GATEWAY_LEASE_MS).partial).toBe(false);
+});

@@ -1,7 +1,7 @@
 /**
  * Tracks live gateways by their heartbeats, so that the gateways of a set can advertise each other to clients. Leases
  * are not replicated: a new active controller learns them within one lease period, and marks its responses as partial
- * until then.
+ * until then. That period starts only once DNS caches can no longer hide a restarted controller from some gateways.
  */
 import { BarnabasError } from '@barnabas/protocol';
 import type { internal } from '@barnabas/protocol';
@@ -21,6 +21,9 @@ export class GatewayLeases {
   readonly #leases = new Map<string, Lease>();
   #lastHeartbeatMs = Number.NEGATIVE_INFINITY;
   #listeningSinceMs = 0;
+
+  /** `reachableAtMs` is when every gateway can resolve this controller's address. */
+  constructor(private readonly reachableAtMs = Number.NEGATIVE_INFINITY) {}
 
   /** Throws INVALID_REQUEST. */
   recordHeartbeat(request: internal.GatewayHeartbeatRequest, nowMs: number): internal.GatewayHeartbeatResponse {
@@ -45,7 +48,7 @@ export class GatewayLeases {
     return {
       alive: leases.filter((lease) => !lease.isLeaving).map((lease) => lease.address),
       leaving: leases.filter((lease) => lease.isLeaving).map((lease) => lease.address),
-      partial: nowMs - this.#listeningSinceMs < GATEWAY_LEASE_MS,
+      partial: nowMs - Math.max(this.#listeningSinceMs, this.reachableAtMs) < GATEWAY_LEASE_MS,
     };
   }
 }

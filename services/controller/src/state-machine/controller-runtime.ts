@@ -77,7 +77,7 @@ export class ControllerRuntime implements StateMachine {
   readonly tenants = new TenantUsage();
   readonly clocks: BrokerClocks;
   readonly full = new FullReplicas();
-  readonly gateways = new GatewayLeases();
+  readonly gateways: GatewayLeases;
   readonly auditFailures = new AuditFailures();
   readonly feeds: MetadataFeeds;
   readonly brokerWatch: BrokerWatch;
@@ -106,6 +106,7 @@ export class ControllerRuntime implements StateMachine {
     this.#logger = environment.logger;
     this.clocks = new BrokerClocks(new ClusterClock(environment));
     this.#reachableAtMs = environment.clock.monotonic() + (options.dnsCacheMs ?? 0);
+    this.gateways = new GatewayLeases(this.#reachableAtMs);
     this.sessions = new BrokerSessions(settings.sessionTimeoutMs);
     this.cluster = new ClusterControl(settings, this.sessions, this.full, SLICE_PARTITIONS);
     this.topics = new TopicControl(settings, environment.random, this.full.failed);

@@ -673,7 +673,10 @@ export interface GatewayHeartbeatResponse {
   alive: GatewayAddress[];
   /** The addresses of gateways that are shutting down, unless another gateway has the same address. */
   leaving: GatewayAddress[];
-  /** The controller has been receiving heartbeats for less than 3 seconds, so the list may be incomplete. */
+  /**
+   * The controller has been receiving heartbeats for less than 3 seconds, or DNS caches may still hide it from some
+   * gateways, so the list may be incomplete.
+   */
   partial: boolean;
 }
 
