@@ -3,17 +3,25 @@
  * process therefore follows that log briefly with a node's credentials, or reads a broker's copy of the metadata. It
  * starts no node, which would open the ports of the one whose configuration it borrows.
  */
-import { assert, messageOf, silentLogger } from '@barnabas/common';
+import { assert, deferred, messageOf, silentLogger } from '@barnabas/common';
 import { loadYaml, systemRandom, systemTimers } from '@barnabas/common/node';
 import type { Admin } from '@barnabas/client';
 import { isLoaded } from '@barnabas/metadata';
 import type { MetadataImage } from '@barnabas/metadata';
 import { ControllerDirectory, MetadataFollower } from '@barnabas/metadata/follower';
 import { readMetadataCopies, readNodeConfig, withNodeConnectors } from '@barnabas/node';
+import type { BarnabasError } from '@barnabas/protocol';
+import { isConnectFailure } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
 import { CliError } from '@barnabas/common/exit';
 
 const TIMEOUT_MS = 20_000;
+/** The consecutive rejections that end the wait. A controller that shuts down can cause a single one. */
+const MAX_REJECTIONS = 3;
+
+/** Whether a running controller has refused the handshake or the credentials. Waiting helps only if it is down. */
+const isRejection = (error: BarnabasError): boolean =>
+  error.errorName === 'NETWORK_EXCEPTION' ? !isConnectFailure(error) : !error.retriable;
 
 export async function usersFromMetadataLog(
   admin: Admin,
@@ -51,11 +59,28 @@ async function loadImage(
   clusterId: string,
 ): Promise<MetadataImage> {
   const environment = { timers: systemTimers, random: systemRandom, logger: silentLogger };
-  const follower = new MetadataFollower({ connector, controllers, nodeId: -1, clusterId, ...environment });
+  const rejected = deferred<never>();
+  let rejections = 0;
+  let reason = '';
+  const onStreamFailed = (error: BarnabasError): void => {
+    reason = `; ${error.message}`;
+    if (isRejection(error)) rejections++;
+    else rejections = 0;
+    if (rejections >= Math.max(MAX_REJECTIONS, controllers.addresses.length)) rejected.reject(error);
+  };
+  const follower = new MetadataFollower({
+    connector,
+    controllers,
+    nodeId: -1,
+    clusterId,
+    onStreamFailed,
+    ...environment,
+  });
   follower.start();
   try {
-    if (await Promise.race([follower.failed, follower.waitFor(isLoaded, TIMEOUT_MS)])) return follower.image;
-    throw new Error(`no metadata arrived within ${TIMEOUT_MS / 1_000} s`);
+    if (await Promise.race([follower.failed, rejected.promise, follower.waitFor(isLoaded, TIMEOUT_MS)]))
+      return follower.image;
+    throw new Error(`no metadata arrived within ${TIMEOUT_MS / 1_000} s${reason}`);
   } finally {
     follower.stop();
   }

@@ -39,6 +39,8 @@ export interface MetadataFollowerOptions {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
+  /** Called when a stream has failed, before the follower tries the next controller. */
+  readonly onStreamFailed?: (error: BarnabasError) => void;
 }
 
 interface Waiter {
@@ -171,6 +173,7 @@ export class MetadataFollower implements MetadataSource {
     });
     this.#next++;
     this.#retry = this.options.timers.after(delayMs, () => this.#connect());
+    if (error !== undefined) this.options.onStreamFailed?.(error);
   }
 
   #receive(message: internal.FollowMetadataResponse): void {
