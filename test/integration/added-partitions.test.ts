@@ -6,6 +6,7 @@ import type { BarnabasClient } from '@barnabas/client';
 import { v1 } from '@barnabas/protocol';
 import { createConnector } from '@barnabas/rpc';
 import { command } from '../support/command.js';
+import { endOf } from '../support/mirrors.js';
 import { Nodes, readAll, until } from '../support/nodes.js';
 
 const nodes = new Nodes();
@@ -45,6 +46,7 @@ test('a retry of only the failed records succeeds, although they now belong with
 
 test('a mirror and a restored topic cannot get a key index if their source had grown before', async () => {
   await client.admin().createTopics([{ name: 'grown' }, { name: 'steady', partitions: 2 }]);
+  await client.producer().send({ topic: 'grown', key: 'ann', value: 'one' });
   await client.admin().createPartitions([{ name: 'grown', totalCount: 2 }]);
   await until(() => hasPartitions('grown', 2));
   const other = await nodes.start({ name: 'other' });
@@ -54,6 +56,7 @@ test('a mirror and a restored topic cannot get a key index if their source had g
   const [standby, directory] = [other.bootstrap ?? '', nodes.directory('backup')];
   await run(standby, 'mirrors', 'create', 'one', '--source', bootstrap, '--set', 'topics=grown|steady');
   await until(async () => (await admin.describeMirrors()).topics.length === 2);
+  await until(async () => (await endOf(nodes.client(other), 'grown')) === 1);
   await run(standby, 'mirrors', 'promote', 'one');
   await run(standby, 'backup', 'create', directory);
   await run(standby, 'backup', 'restore', directory, '--topic', 'grown', '--as', 'restored');
@@ -65,7 +68,7 @@ test('a mirror and a restored topic cannot get a key index if their source had g
   await index('steady');
 });
 
-test('apply adds partitions to a topic with a key index only if the document allows it', async () => {
+test('apply adds partitions to a topic with a key index only if it is empty or the document allows it', async () => {
   const file = path.join(nodes.root, 'topic.json');
   const apply = (partitions: number, more = {}) => {
     const spec = { partitions, config: { 'key.index.enable': true, ...more } };
@@ -73,8 +76,28 @@ test('apply adds partitions to a topic with a key index only if the document all
     writeFileSync(file, JSON.stringify(document));
     return command(['apply', '-f', file], { bootstrap });
   };
+  expect(await apply(1)).toMatchObject({ code: 0 });
   expect(await apply(2)).toMatchObject({ code: 0 });
+  await client.producer().send({ topic: 'accounts', key: 'ann', value: 'opened' });
   expect(await apply(3)).toMatchObject({ code: 1, err: expect.stringContaining('has a key index') });
   expect(await apply(3, { 'key.index.allow.added.partitions': true })).toMatchObject({ code: 0 });
   await until(() => hasPartitions('accounts', 3));
+});
+
+test('an empty topic can have both a key index and added partitions, in either order, and its conditions hold', async () => {
+  const admin = client.admin();
+  const configs = { 'key.index.enable': 'true' };
+  await admin.createTopics([{ name: 'new', configs }, { name: 'emptied', configs }, { name: 'indexed-later' }]);
+  await client.producer().send({ topic: 'emptied', key: 'bob', value: 'opened' });
+  await admin.deleteRecords([{ topic: 'emptied', partition: 0, beforeOffset: 1 }]);
+  for (const name of ['new', 'emptied', 'indexed-later']) {
+    await admin.createPartitions([{ name, totalCount: 3 }]);
+    await admin.incrementalAlterConfigs([
+      { resource: { type: 'topic', name }, ops: [{ key: 'key.index.enable', value: 'true' }] },
+    ]);
+    const open = () => client.producer().send({ topic: name, key: 'ann', value: 'opened' }, { expectedLastOffset: -1 });
+    await open();
+    await expect(open()).rejects.toMatchObject({ errorName: 'APPEND_CONFLICT' });
+    await expect(admin.createPartitions([{ name, totalCount: 4 }])).rejects.toThrow('has a key index');
+  }
 });

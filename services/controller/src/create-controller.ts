@@ -146,7 +146,12 @@ class ControllerRole implements Role {
     });
     const { connector, brokers = { connector } } = options;
     const admin = orderWrites(
-      adminService(this.#runtime, connector, { local: this.#scrubber, controllers: connector, brokers }),
+      adminService(
+        this.#runtime,
+        connector,
+        { local: this.#scrubber, controllers: connector, brokers },
+        options.environment.timers,
+      ),
       { clock: options.environment.clock, nodeId: options.config['node.id'] },
       ADMIN_WRITES,
     );

@@ -51,6 +51,11 @@ export function inheritedGrowthRecord(
   return recordOf(topicId, [{ count: previousCount, atMs: timeMs }]);
 }
 
+/** Forgets the topic's added partitions, which have moved no key if it is empty. */
+export function clearedGrowthRecords(image: State, topicId: string): internal.MetadataRecord[] {
+  return growthOf(image, topicId).length === 0 ? [] : [stateRecord(GROWTH_PREFIX + topicId, undefined)];
+}
+
 function recordOf(topicId: string, changes: readonly Growth[]): internal.MetadataRecord {
   return stateRecord(GROWTH_PREFIX + topicId, changes.map(({ count, atMs }) => `${count}@${atMs}`).join());
 }
@@ -80,4 +85,4 @@ export function requiresStableKeys(image: MetadataImage, topic: string, broker?:
 }
 
 /** Explains why a topic cannot have both a key index and added partitions. */
-export const MOVED_KEYS_ADVICE = `Added partitions move keys, so conditional appends and key lookups would miss a key's earlier records. Copy the records to a new topic instead. If the topic was empty, or its producers choose partitions themselves, first set ${ALLOW_ADDED_PARTITIONS}=true.`;
+export const MOVED_KEYS_ADVICE = `Added partitions move keys, so conditional appends and key lookups would miss a key's earlier records. Copy the records to a new topic instead. If no key has moved, for example because producers choose partitions themselves, first set ${ALLOW_ADDED_PARTITIONS}=true.`;

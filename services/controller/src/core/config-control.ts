@@ -25,7 +25,7 @@ import { BarnabasError, fitsIdLimit, MAX_ID_LENGTH, internal, v1 } from '@barnab
 import { planConfigChange } from './config-effects.js';
 import { Plan, reply, rejection } from './decision.js';
 import type { Decision } from './decision.js';
-import { checkKeyIndex } from './growth-control.js';
+import { planKeyIndex } from './growth-control.js';
 import { MAX_CONFIG_RESOURCES_PER_REQUEST, MAX_CONFIG_VALUE_LENGTH } from './limits.js';
 import { checkLink } from './mirror-control.js';
 import type { ControllerSettings } from './settings.js';
@@ -39,6 +39,7 @@ export function alterConfigs(
   request: v1.IncrementalAlterConfigsRequest,
   { defaults, policies, groupLimits }: Pick<ControllerSettings, 'defaults' | 'policies' | 'groupLimits'>,
   sliceSize = Infinity,
+  emptyTopicIds?: ReadonlySet<string>,
 ): Decision<Results> {
   if (request.resources.length > MAX_CONFIG_RESOURCES_PER_REQUEST) {
     throw new BarnabasError(
@@ -63,7 +64,8 @@ export function alterConfigs(
       const after = entriesAfter(before, changed, records);
       if (changed.type === 'mirror') checkLink(before, changed.name, after);
       if (changed.type === 'topic') checkTiering(after);
-      if (changed.type === 'topic') checkKeyIndex(before, changed.name, records, defaults);
+      if (changed.type === 'topic')
+        records.push(...planKeyIndex(before, changed.name, records, defaults, emptyTopicIds));
       if (changed.type === 'topic' && changed.name === AUDIT_TOPIC) checkAuditTopicConfig(changesOf(records));
       if (changed.type === 'group') {
         checkGroupLimits(changesOf(records), groupLimits);

@@ -1,9 +1,11 @@
 /**
  * Records added partitions, and keeps them apart from key indexes. A mirror follows its source, which has made both
- * decisions. Protocol: docs/protocols/added-partitions.md.
+ * decisions. An empty topic has no keys to move, so it may have both, and its growth is then not recorded.
+ * Protocol: docs/protocols/added-partitions.md.
  */
 import {
   MOVED_KEYS_ADVICE,
+  clearedGrowthRecords,
   growthRecord,
   hasControllerState,
   inheritedGrowthRecord,
@@ -13,9 +15,32 @@ import {
   requiresStableKeys,
 } from '@barnabas/metadata';
 import type { ConfiguredBroker, MetadataImage, TopicImage } from '@barnabas/metadata';
-import { BarnabasError } from '@barnabas/protocol';
-import type { internal, v1 } from '@barnabas/protocol';
+import { BarnabasError, v1 } from '@barnabas/protocol';
+import type { internal } from '@barnabas/protocol';
 import { Plan } from './decision.js';
+
+/** The topics of the request that may grow only if they are empty, or whose index survives only then. */
+export function indexedTopicsToGrow(
+  image: MetadataImage,
+  { topics }: v1.CreatePartitionsRequest,
+  defaults: ConfiguredBroker,
+): TopicImage[] {
+  const named = new Set(topics.flatMap(({ name }) => image.topics.named(name) ?? []));
+  return [...named].filter((topic) => hasStrictIndex(image, topic, defaults));
+}
+
+/** The topics of the request that may get a key index only if they are empty. */
+export function grownTopicsToIndex(
+  image: MetadataImage,
+  { resources }: v1.IncrementalAlterConfigsRequest,
+): TopicImage[] {
+  const named = resources.flatMap(({ resource, ops }) =>
+    resource?.type === v1.ConfigResourceType.TOPIC && ops.some(({ key }) => key.startsWith('key.index.'))
+      ? (image.topics.named(resource.name) ?? [])
+      : [],
+  );
+  return [...new Set(named)].filter(({ id }) => lastGrowthMs(image, id) !== undefined);
+}
 
 /** Returns the records that belong in the unit of the new partitions. Throws INVALID_PARTITIONS. */
 export function planGrowth(
@@ -23,11 +48,13 @@ export function planGrowth(
   topic: TopicImage,
   defaults: ConfiguredBroker,
   nowMs: number,
+  emptyTopicIds?: ReadonlySet<string>,
 ): internal.MetadataRecord[] {
+  if (emptyTopicIds?.has(topic.id) === true) return clearedGrowthRecords(image, topic.id);
   if (needsStableKeys(image, topic, defaults)) {
     throw new BarnabasError(
       'INVALID_PARTITIONS',
-      `Cannot add partitions to topic ${topic.name}, because it has a key index (key.index.enable). ${MOVED_KEYS_ADVICE}`,
+      `Cannot add partitions to topic ${topic.name}, because it has a key index (key.index.enable) and is not known to be empty. ${MOVED_KEYS_ADVICE}`,
       { topic: topic.name },
     );
   }
@@ -53,18 +80,23 @@ export function planInheritedGrowth(
   return hasControllerState(image) ? [inheritedGrowthRecord(topicId, sourceGrowth)] : [];
 }
 
-/** Throws INVALID_CONFIG if the records enable the key index of a topic to which partitions were added. */
-export function checkKeyIndex(
+/**
+ * Returns the records that belong in the unit of a topic's changed configuration. Throws INVALID_CONFIG if that enables
+ * the key index of a topic to which partitions were added, unless the topic is empty.
+ */
+export function planKeyIndex(
   image: MetadataImage,
   name: string,
   records: readonly internal.MetadataRecord[],
   defaults: ConfiguredBroker,
-): void {
+  emptyTopicIds?: ReadonlySet<string>,
+): internal.MetadataRecord[] {
   const topic = image.topics.named(name);
-  if (topic === undefined || lastGrowthMs(image, topic.id) === undefined) return;
+  if (topic === undefined || lastGrowthMs(image, topic.id) === undefined) return [];
   const changed = new Plan(image);
   changed.add(records);
-  if (needsStableKeys(image, topic, defaults) || !needsStableKeys(changed.image, topic, defaults)) return;
+  if (needsStableKeys(image, topic, defaults) || !needsStableKeys(changed.image, topic, defaults)) return [];
+  if (emptyTopicIds?.has(topic.id) === true) return clearedGrowthRecords(image, topic.id);
   throw new BarnabasError(
     'INVALID_CONFIG',
     `Topic ${name} cannot have a key index (key.index.enable), because partitions were added to it. ${MOVED_KEYS_ADVICE}`,
@@ -73,7 +105,10 @@ export function checkKeyIndex(
 }
 
 function needsStableKeys(image: MetadataImage, topic: TopicImage, defaults: ConfiguredBroker): boolean {
-  if (isMirror(topic)) return false;
+  return !isMirror(topic) && hasStrictIndex(image, topic, defaults);
+}
+
+function hasStrictIndex(image: MetadataImage, topic: TopicImage, defaults: ConfiguredBroker): boolean {
   const replicas = new Set(topic.partitions.flatMap((partition) => partition.replicas));
   const brokers = [defaults, ...[...replicas].map((id) => remoteBroker(String(id)))];
   return brokers.some((broker) => requiresStableKeys(image, topic.name, broker));

@@ -11,6 +11,7 @@ export * from './election-counts.js';
 export * from './feature-control.js';
 export * from './full-disk-replicas.js';
 export * from './gateway-leases.js';
+export { grownTopicsToIndex, indexedTopicsToGrow } from './growth-control.js';
 export * from './healing.js';
 export * from './healing-control.js';
 export * from './healing-history.js';

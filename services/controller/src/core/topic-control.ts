@@ -144,6 +144,7 @@ export class TopicControl {
     image: MetadataImage,
     request: v1.CreatePartitionsRequest,
     nowMs = 0,
+    emptyTopicIds?: ReadonlySet<string>,
   ): Decision<v1.CreatePartitionsResult[]> {
     const plan = new Plan(image);
     const budget = new PartitionBudget();
@@ -152,7 +153,7 @@ export class TopicControl {
       try {
         rejectDuplicates(topic.name, repeated);
         rejectInternal(topic.name);
-        this.#addPartitions(plan, topic, budget, nowMs);
+        this.#addPartitions(plan, topic, budget, nowMs, emptyTopicIds);
         return { name: topic.name, error: undefined };
       } catch (error) {
         return { name: topic.name, error: rejection(error) };
@@ -217,6 +218,7 @@ export class TopicControl {
     { name, totalCount, assignments }: v1.NewPartitions,
     budget: PartitionBudget,
     nowMs: number,
+    emptyTopicIds: ReadonlySet<string> | undefined,
   ): void {
     const topic = existingTopic(plan.image, name);
     const currentCount = topic.partitions.length;
@@ -227,7 +229,7 @@ export class TopicControl {
       );
     }
     checkedCount(totalCount);
-    const growth = planGrowth(plan.image, topic, this.settings.defaults, nowMs);
+    const growth = planGrowth(plan.image, topic, this.settings.defaults, nowMs, emptyTopicIds);
     const added = totalCount - currentCount;
     budget.check(added);
     checkGrowth(plan.image, name, { topics: 0, partitions: added });

@@ -10,6 +10,7 @@
  * Raft read barrier (docs/protocols/metadata.md, section 4).
  */
 import { ConcurrencyLimit } from '@barnabas/common';
+import type { Timers } from '@barnabas/common';
 import {
   describeBrokerConfig,
   describeClientQuotas,
@@ -19,7 +20,7 @@ import {
   remoteBroker,
   randomUuid,
 } from '@barnabas/metadata';
-import type { MetadataImage } from '@barnabas/metadata';
+import type { MetadataImage, TopicImage } from '@barnabas/metadata';
 import { ADMIN_METHODS } from '@barnabas/metadata/follower';
 import type { ControllerMethod } from '@barnabas/metadata/follower';
 import { BarnabasError, errorToProto, v1 } from '@barnabas/protocol';
@@ -36,6 +37,8 @@ import {
   describeTenants,
   electLeaders,
   electionCandidates,
+  grownTopicsToIndex,
+  indexedTopicsToGrow,
   inSlices,
   markAssigned,
   markReassigned,
@@ -48,6 +51,7 @@ import type { Decision } from '../core/index.js';
 import type { ControllerRuntime } from '../state-machine/controller-runtime.js';
 import { describeNodes } from '../state-machine/node-versions.js';
 import { featuresOfQuorum } from '../state-machine/quorum-features.js';
+import { findEmptyTopics } from '../tasks/empty-topics.js';
 import { findInSources } from '../tasks/source-topics.js';
 import { scrubCluster } from '../scrub/cluster-scrub.js';
 import type { ScrubRoutes } from '../scrub/cluster-scrub.js';
@@ -63,6 +67,7 @@ export function adminService(
   runtime: ControllerRuntime,
   connector: Connector,
   scrub: ScrubRoutes,
+  timers: Timers,
 ): ServiceRegistration {
   const { defaults } = runtime.settings;
   // Interleaved, a decommission and its cancellation would undo each other's slices until one of them timed out.
@@ -87,6 +92,10 @@ export function adminService(
     const { response: results, effect } = await submit(request, context, decide);
     return { results, ...effect };
   };
+  const findEmpty = (topics: readonly TopicImage[]): Promise<ReadonlySet<string>> => {
+    runtime.checkActive();
+    return findEmptyTopics(runtime.timeline.committed, scrub.brokers, timers, topics);
+  };
   const handlers: Pick<AdminHandlers, ControllerMethod> & Partial<AdminHandlers> = {
     ...quorumHandlers(runtime),
     startScrub: ({ nodeIds }) => scrubCluster(runtime, scrub, nodeIds, true),
@@ -103,16 +112,24 @@ export function adminService(
       change(request, context, (image) =>
         rememberDeletions(image, runtime.topics.deleteTopics(image, request.names, request.expectedIds)),
       ),
-    createPartitions: (request, context) =>
-      change(request, context, (image) =>
+    createPartitions: async (request, context) => {
+      const indexed = indexedTopicsToGrow(runtime.timeline.committed, request, defaults);
+      const empty = indexed.length === 0 ? undefined : await findEmpty(indexed);
+      return change(request, context, (image) =>
         markAssigned(
           image,
-          runtime.topics.createPartitions(image, request, runtime.readClock().timeMs),
+          runtime.topics.createPartitions(image, request, runtime.readClock().timeMs, empty),
           request.topics,
         ),
-      ),
-    incrementalAlterConfigs: (request, context) =>
-      change(request, context, (image) => alterConfigs(image, request, runtime.settings, runtime.cluster.sliceSize)),
+      );
+    },
+    incrementalAlterConfigs: async (request, context) => {
+      const grown = grownTopicsToIndex(runtime.timeline.committed, request);
+      const empty = grown.length === 0 ? undefined : await findEmpty(grown);
+      return change(request, context, (image) =>
+        alterConfigs(image, request, runtime.settings, runtime.cluster.sliceSize, empty),
+      );
+    },
     describeConfigs: async ({ resources, keys }) => {
       const image = await runtime.readCommitted();
       return { results: resources.map((resource) => describeConfig(image, resource, keys)) };

@@ -55,11 +55,16 @@ beforeEach(async () => {
   const local = new LocalNetwork();
   connector = createConnector({ local });
   local.register(ADDRESS, [
-    adminService(runtime, connector, {
-      local: { handle: () => ({ disks: [] }) },
-      controllers: connector,
-      brokers: { connector },
-    }),
+    adminService(
+      runtime,
+      connector,
+      {
+        local: { handle: () => ({ disks: [] }) },
+        controllers: connector,
+        brokers: { connector },
+      },
+      environmentFor().timers,
+    ),
   ]);
 });
 

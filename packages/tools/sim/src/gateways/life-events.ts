@@ -100,6 +100,8 @@ export class GatewayLife {
   async #growAnother(): Promise<void> {
     const { rng } = this.world;
     if (rng.chance(0.3)) return this.#grow(INVOICES);
+    // An empty topic may grow, but only before its producers start.
+    if (!this.ledgers.hasAppended) return undefined;
     if (rng.chance(0.8)) return this.#grow(ACCOUNTS);
     this.ledgers.mayLackIndex = true;
     await this.#set(ACCOUNTS, 'key.index.enable', 'false');

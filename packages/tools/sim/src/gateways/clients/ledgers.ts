@@ -26,6 +26,10 @@ export class Ledgers implements Workload {
     for (const client of this.#clients) client.repeat(1500, (number) => this.#append(client, number));
   }
 
+  get hasAppended(): boolean {
+    return this.#appends.size > 0;
+  }
+
   pending(): string | undefined {
     return this.#clients.find(({ pending }) => pending !== undefined)?.pending;
   }
