@@ -207,7 +207,7 @@ REJECTED = {
 
 @formats
 @pytest.mark.parametrize("name", REJECTED)
-def test_a_value_that_would_change_is_rejected(codec_for: Format, name: str) -> None:
+def test_a_value_that_would_be_lost_is_rejected(codec_for: Format, name: str) -> None:
     value, reason = REJECTED[name]
     with pytest.raises(ValueError, match=reason):
         codec_for(type(value), value).encode(value)

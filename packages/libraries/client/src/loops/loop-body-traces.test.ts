@@ -75,7 +75,7 @@ const LOOPS: [string, () => AsyncIterable<unknown>][] = [
     'records without a group',
     () => {
       const from = harness.client.consumer({ autoOffsetReset: 'earliest' });
-      from.assign([{ topic: 't', partition: 0 }]);
+      void from.assign([{ topic: 't', partition: 0 }]);
       return from;
     },
   ],
