@@ -18,7 +18,7 @@ import {
 } from '@barnabas/broker/parts';
 import { MemoryBudget, noMetrics } from '@barnabas/common';
 import type { Logger, ServerTimers } from '@barnabas/common';
-import { openLogManager } from '@barnabas/log';
+import { openLogDisks, openLogManager } from '@barnabas/log';
 import type { LogConfig, LogManager, LogManagerOptions } from '@barnabas/log';
 import { changesBetween, configuredBroker, emptyImage } from '@barnabas/metadata';
 import type { ImageChanges, MetadataImage } from '@barnabas/metadata';
@@ -33,6 +33,7 @@ import { MountedFactory } from '../disk/mounted-factory.js';
 import { Scope } from '../kernel/scheduler.js';
 import { NODE_ID } from './fake-controller.js';
 import type { Link } from './link.js';
+import { LOG_DIRECTORIES } from './plan.js';
 import type { BrokerBug } from './injected-bugs/injected-bug.js';
 import type { BrokerEnvironment } from './environment.js';
 
@@ -62,6 +63,8 @@ class SmallSegments extends TopicConfigs {
 }
 
 export class BrokerProcess {
+  /** Defined once they are open. */
+  logs: LogManager | undefined;
   readonly #scope: Scope;
   readonly #publisher: ReplicaPublisher;
   readonly #configs: TopicConfigs;
@@ -253,8 +256,11 @@ export class BrokerProcess {
       mayUseStateCheckpoints: () => true,
       mayUseSharedFiles: () => true,
     };
-    const opening = openLogManager({ ...options, factory, limits, encrypt, ...features });
-    return opening.then((logs) => this.bug.logs?.(logs, this.world) ?? logs);
+    const all = { ...options, factory, limits, encrypt, ...features };
+    const opening = this.world.plan.hasLogMoves
+      ? openLogDisks({ ...all, moreDirectories: LOG_DIRECTORIES.slice(1) })
+      : openLogManager(all);
+    return opening.then((logs) => (this.logs = this.bug.logs?.(logs, this.world) ?? logs));
   }
 
   #scheduleMetadataDelivery(): void {
@@ -275,6 +281,7 @@ export class BrokerProcess {
     const logAt = (level: string) => (message: string, facts?: Readonly<Record<string, unknown>>) => {
       const error = facts?.error instanceof Error ? ` (${facts.error.message})` : '';
       this.world.trace.note(`  ${level} ${message}${error}`);
+      if (message.startsWith('Moved a partition log')) this.world.counters.count('logs moved');
       if (level !== 'info') this.world.counters.count(`${level}: ${message}`);
     };
     const logger: Logger = {

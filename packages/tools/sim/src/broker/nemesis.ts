@@ -1,6 +1,7 @@
 /** Injects the faults of a run, and restarts the broker as an operator would. */
 import { unreachable } from '@barnabas/common';
 import { isTransient } from '../disk/disk-errors.js';
+import { LOG_DIRECTORIES } from './plan.js';
 import type { Fault } from './plan.js';
 import { newSetting } from './topics.js';
 import type { World } from './world.js';
@@ -15,6 +16,7 @@ export class Nemesis {
   constructor(private readonly world: World) {
     this.#scheduleNextAction();
     this.#operate();
+    if (world.plan.hasLogMoves) this.#scheduleMove();
   }
 
   /** Stops injecting faults and repairs their effects. */
@@ -34,6 +36,17 @@ export class Nemesis {
       if (this.world.isWindingDown) return;
       this.#inject(rng.pick(plan.faults));
       this.#scheduleNextAction();
+    });
+  }
+
+  #scheduleMove(): void {
+    const { world } = this;
+    world.scheduler.after(world.rng.between(1, 60), 'a log is moved', () => {
+      if (world.isWindingDown) return;
+      this.#scheduleMove();
+      const { plan, partition, topicId } = world.rng.pick([...world.history.partitions()]);
+      if (world.broker?.isServing !== true) return;
+      world.broker.logs?.moveLog({ topic: plan.name, topicId, partition }, world.rng.pick(LOG_DIRECTORIES));
     });
   }
 

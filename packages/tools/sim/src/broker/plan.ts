@@ -27,7 +27,9 @@ const FAULTS = [
 export type Fault = (typeof FAULTS)[number];
 
 /** A condition that a run needs in order to trigger an injected bug. */
-export type RunRequirement = Fault | 'relaxedTopic' | 'deletableTopic' | 'frequentCheckpoints';
+export type RunRequirement = Fault | 'relaxedTopic' | 'deletableTopic' | 'frequentCheckpoints' | 'logMoves';
+
+export const LOG_DIRECTORIES = ['logs', 'more-logs'] as const;
 
 export interface BrokerPlan {
   readonly topics: readonly TopicPlan[];
@@ -41,6 +43,8 @@ export interface BrokerPlan {
   readonly latency: DiskLatency;
   readonly networkLatencyMs: number;
   readonly segmentBytes: number;
+  /** The broker has a second directory, and its logs move between the two. */
+  readonly hasLogMoves: boolean;
   readonly config: BrokerConfig;
 }
 
@@ -82,6 +86,7 @@ function planAnyRun(rng: Rng, needs: readonly RunRequirement[]): BrokerPlan {
     latency: { maxReadMs: rng.between(0, 2), maxWriteMs: rng.between(0, 4), maxSyncMs: rng.between(0, 20) },
     networkLatencyMs: rng.between(0, 10),
     segmentBytes: rng.between(500, 20_000),
+    hasLogMoves: needs.includes('logMoves'),
     config: configOf(rng),
   };
 }
@@ -89,7 +94,7 @@ function planAnyRun(rng: Rng, needs: readonly RunRequirement[]): BrokerPlan {
 function configOf(rng: Rng): BrokerConfig {
   return brokerConfig.parse({
     'node.id': NODE_ID,
-    'log.dir': 'logs',
+    'log.dir': LOG_DIRECTORIES[0],
     'controller.quorum.voters': '1@controller:7800',
     'log.retention.check.interval.ms': rng.between(20, 800),
     'replica.high.watermark.checkpoint.interval.ms': rng.between(20, 2000),

@@ -36,6 +36,7 @@ export const brokerScenario: Scenario = {
     'rejected KAFKA_STORAGE_ERROR': 20,
     'restarts for an offline partition': 3,
     'logs resumed from a checkpoint': 20,
+    'logs moved': 10,
     powerLoss: 3,
     kill: 3,
     restart: 3,
@@ -55,7 +56,8 @@ export const brokerScenario: Scenario = {
 function createRun(options: RunOptions): ScenarioRun {
   const bug = BROKER_BUGS.find(({ name }) => name === options.bug) ?? NO_BUG;
   const directed = DIRECTED_BROKER_SCENARIOS.get(options.directed ?? bug.name);
-  return directed === undefined ? new BrokerRun(options, bug) : new DirectedBrokerRun(options.seed, bug, directed);
+  if (directed !== undefined) return new DirectedBrokerRun(options.seed, bug, directed);
+  return new BrokerRun(options, bug === NO_BUG && options.seed % 4 === 0 ? { ...bug, needs: ['logMoves'] } : bug);
 }
 
 class BrokerRun implements ScenarioRun {

@@ -98,7 +98,7 @@ export class MountedFactory implements Disk {
   async salvage(): Promise<void> {}
 
   journalFiles(directory: string): JournalFiles {
-    return new MountedJournal(this.disk.files.journalFiles(directory), this.disk, this.scope);
+    return new MountedJournal(directory, this.disk.files.journalFiles(directory), this.disk, this.scope);
   }
 
   valueFiles(location: string): ValueFiles {

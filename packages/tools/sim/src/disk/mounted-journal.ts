@@ -11,6 +11,7 @@ import type { SimulatedDisk } from './simulated-disk.js';
 
 export class MountedJournal implements JournalFiles {
   constructor(
+    private readonly directory: string,
     private readonly files: JournalFiles,
     private readonly disk: SimulatedDisk,
     private readonly scope: Scope,
@@ -23,7 +24,10 @@ export class MountedJournal implements JournalFiles {
 
   async read(name: string): Promise<Buffer> {
     await this.scope.delay(this.disk.readMs(), 'journal read');
-    return Buffer.concat([await this.files.read(name), this.disk.cachedJournalTails.get(name) ?? Buffer.alloc(0)]);
+    return Buffer.concat([
+      await this.files.read(name),
+      this.disk.cachedJournalTails.get(`${this.directory}/${name}`) ?? Buffer.alloc(0),
+    ]);
   }
 
   async create(name: string): Promise<JournalFile> {
@@ -42,7 +46,7 @@ export class MountedJournal implements JournalFiles {
   async remove(name: string): Promise<void> {
     await this.scope.delay(this.disk.writeMs(), 'journal remove');
     await this.files.remove(name);
-    this.disk.cachedJournalTails.delete(name);
+    this.disk.cachedJournalTails.delete(`${this.directory}/${name}`);
   }
 
   async setAside(): Promise<undefined> {}
@@ -57,11 +61,11 @@ export class MountedJournal implements JournalFiles {
     const written = this.disk.partOf(bytes.length);
     await file.append(bytes.subarray(0, written));
     const finish = this.disk.beginWrite(bytes.subarray(written), position + written, (left) => file.append(left));
-    this.disk.cachedJournalTails.set(name, bytes.subarray(written));
+    this.disk.cachedJournalTails.set(`${this.directory}/${name}`, bytes.subarray(written));
     await this.scope.delay(this.disk.syncMs(), 'journal sync');
     finish();
     if (rejection === undefined && this.disk.isSyncFailing()) throw diskError('sync', 'the journal');
-    this.disk.cachedJournalTails.delete(name);
+    this.disk.cachedJournalTails.delete(`${this.directory}/${name}`);
     if (rejection !== undefined) throw diskError('write', 'the journal');
     await file.append(bytes.subarray(written));
   }

@@ -34,7 +34,7 @@ const AMPLE_BYTES = 2 ** 40;
 
 export class SimulatedDisk {
   readonly files = new MemoryStoreFactory();
-  /** The ends of journal files that are readable but not on disk, by file name. */
+  /** The ends of journal files that are readable but not on disk, by path. */
   readonly cachedJournalTails = new Map<string, Buffer>();
   #stalledUntilMs = 0;
   #fullUntilMs = 0;

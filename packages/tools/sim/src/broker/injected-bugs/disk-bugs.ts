@@ -79,6 +79,24 @@ export const forgetLogStart: BrokerBug = {
     wrapEachStore(files, (store, location) => (isCheckpoints(location) ? unsynced(store, () => true) : store)),
 };
 
+export const moveWithoutLastWrites: BrokerBug = {
+  name: 'move-without-last-writes',
+  description: 'a log that moves to another directory is not copied again after its last writes',
+  // Consumers cannot get past the missing records, which the progress check detects.
+  caughtBy: ['durable', 'watermark', 'produce-response', 'one-record-an-offset', 'dense', 'audit', 'progress'],
+  needs: ['logMoves'],
+  files: (files) => {
+    let previous = '';
+    return withOverrides(files, {
+      copy: async (from, to, ...rest) => {
+        const isRepeated = previous === to;
+        previous = to;
+        return isRepeated ? 0 : files.copy(from, to, ...rest);
+      },
+    });
+  },
+};
+
 export const keepTornTail: BrokerBug = {
   name: 'keep-torn-tail',
   description: 'recovery detects a torn tail, but does not truncate it',
