@@ -29,7 +29,6 @@ import { benchLog } from './log-benchmarks.js';
 import { MiB } from './measure.js';
 import { benchDatacenters, benchMirrors } from './mirrors-benchmarks.js';
 import { benchPartitions } from './partitions-benchmarks.js';
-import { benchReplay } from './replay-benchmarks.js';
 import { benchReplication } from './replication-benchmarks.js';
 import { Rows } from './result-table.js';
 import type { Bench } from './result-table.js';
@@ -45,7 +44,6 @@ const PARTS: Readonly<Record<string, (bench: Bench) => Promise<void>>> = {
   calls: benchCalls,
   libraries: benchLibraries,
   partitions: benchPartitions,
-  replay: benchReplay,
   log: benchLog,
   cores: benchCores,
   journal: benchJournal,
@@ -68,7 +66,6 @@ const OPTIONAL_PARTS: ReadonlySet<string> = new Set([
   'calls',
   'libraries',
   'partitions',
-  'replay',
   'cores',
   'journal',
   'transactions',

@@ -414,7 +414,7 @@ export const brokerConfig = defineConfig(
     }),
     'barnabas.log.shared.files.enable': key(boolean(), {
       default: true,
-      doc: "Keep large batches in the files that a log directory's partitions share, instead of writing them again to each partition. Requires storage.version 4. Disable it on rotating disks, where reading old records from these files is slow. The broker then moves existing batches to their partitions in the background.",
+      doc: 'Has no effect. Brokers write no shared files, and move the batches in those of release 0.4 to their partitions in the background.',
     }),
     'barnabas.log.min.free.bytes': key(long({ min: -1 }), {
       default: -1,

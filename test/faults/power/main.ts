@@ -28,7 +28,7 @@ import type { Random } from '@barnabas/common';
 import { chosen, endWith, positive } from '../../support/suite-helpers.js';
 import { NodeProcess, program as ownProgram } from '../../support/node-process.js';
 import { requireTools } from '../../support/tools.js';
-import { until, waitForEnd } from '../../support/until.js';
+import { waitForEnd } from '../../support/until.js';
 import { check, NO_HISTORY } from './checker.js';
 import type { History } from './checker.js';
 import { FILE_SYSTEMS, format, LoopDisk, mountProblem } from './loop-disk.js';
@@ -95,12 +95,6 @@ async function withNode<T>(
   }
 }
 
-function usesSharedFiles({ directory }: LoopDisk): boolean {
-  const logs = path.join(directory, 'data', 'broker');
-  const stores = fs.readdirSync(logs, { withFileTypes: true }).filter((entry) => entry.name.startsWith('many-'));
-  return stores.some(({ name }) => fs.readdirSync(path.join(logs, name)).some((file) => file.endsWith('.extents')));
-}
-
 async function takeCuts(round: Round, count: number): Promise<Cut[]> {
   const { directory, name, random } = round;
   const cuts: Cut[] = [];
@@ -131,7 +125,6 @@ async function takeCuts(round: Round, count: number): Promise<Cut[]> {
     await cutWhileStarting(node, disk, 'first start', NO_HISTORY);
     const workload = new Workload((await node.ready).bootstrap, random);
     await workload.start();
-    await until(() => usesSharedFiles(disk), { what: 'a log to refer to a shared file', timeoutMs: 60_000 });
     while (cuts.length < count - 1) {
       await sleep(random.below(1500));
       await cut(node, disk, 'under load', () => workload.history);

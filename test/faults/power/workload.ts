@@ -1,6 +1,6 @@
 /**
- * A mixed load that records every acknowledgement: small records in many partitions, large ones, bursts that fill the
- * shared files, a compacted topic with tombstones, transactions, offset commits and new topics. Also reads all of it back.
+ * A mixed load that records every acknowledgement: small records in many partitions, large ones, bursts of large
+ * ones, a compacted topic with tombstones, transactions, offset commits and new topics. Also reads all of it back.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BarnabasClient } from '@barnabas/client';
@@ -117,7 +117,7 @@ export class Workload {
     const steps: readonly (readonly [maxPauseMs: number, step: () => Promise<unknown>])[] = [
       [40, () => Promise.all(Array.from({ length: 1 + random.below(8) }, () => send(MANY, random.below(1500))))],
       [200, () => send(LARGE, random.below(4) === 0 ? 300_000 : 8_000 + random.below(30_000))],
-      // Well above `sharing.minWriteBytes` of DEFAULT_LOG_LIMITS, with some batches that are too small to be shared.
+      // Large batches for many partitions at once go through the journal.
       [500, () => Promise.all(Array.from({ length: 32 }, () => send(MANY, 9_000 + random.below(14_000))))],
       [40, update],
       [100, transact],

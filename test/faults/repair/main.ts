@@ -1,7 +1,6 @@
 /**
  * `npm run suite -- repair`: three brokers run under load, and a different 4 KiB block of one partition is overwritten
- * on each. That happens while they run, while all are stopped, and after all were killed, first in value files and then
- * in shared files. Finally one broker loses a whole shared file. Exits with status 1 unless
+ * on each. That happens while they run, while all are stopped, and after all were killed. Exits with status 1 unless
  * every acknowledged record is read back, all replicas verify clean, and no replica was copied as a whole.
  *
  *   --megabytes N    size of the partition before the first damage (default 32)
@@ -10,7 +9,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { open, readdir, rm } from 'node:fs/promises';
+import { open, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs, promisify } from 'node:util';
@@ -22,11 +21,6 @@ import { endWith, positive, withDataDirectory } from '../../support/suite-helper
 import { until } from '../../support/until.js';
 
 const TOPIC = 'orders';
-/**
- * Large appends to these partitions make the brokers keep batches in shared files. Any one of them, together with 64
- * records of TOPIC, must reach `sharing.minWriteBytes` of DEFAULT_LOG_LIMITS.
- */
-const [NEIGHBOURS, NEIGHBOUR_PARTITIONS, NEIGHBOUR_BYTES] = ['neighbours', 6, 200 * 1024];
 const BLOCK_BYTES = 4096;
 const RECORD_BYTES = 1024;
 const WAIT = { timeoutMs: 120_000, retryErrors: true };
@@ -48,20 +42,6 @@ class Drill {
     const values = Array.from({ length: count }, (_, at) => bytesOf(this.acknowledged + at, RECORD_BYTES));
     await Promise.all(values.map((value) => this.#producer.send({ topic: TOPIC, partition: 0, value })));
     this.acknowledged += count;
-  }
-
-  async writeShared(count: number): Promise<void> {
-    const value = Buffer.alloc(NEIGHBOUR_BYTES, 'neighbour');
-    let isDone = false;
-    // The neighbours never pause, because records that the journal writes by themselves go to no shared file.
-    const sendAll = async (_: unknown, partition: number): Promise<void> => {
-      while (!isDone) await this.#producer.send({ topic: NEIGHBOURS, partition, value });
-    };
-    const writeAll = async (): Promise<void> => {
-      for (let written = 0; written < count; written += 64) await this.write(64);
-    };
-    const neighbours = Array.from({ length: NEIGHBOUR_PARTITIONS }, sendAll);
-    await Promise.all([writeAll().finally(() => (isDone = true)), ...neighbours]);
   }
 
   async underLoad(work: () => Promise<void>): Promise<void> {
@@ -86,12 +66,12 @@ class Drill {
 
   /**
    * Overwrites the block in which this record starts, so that the brokers' blocks hold different batches. Returns the
-   * file, or undefined if none of this kind has the record.
+   * file, or undefined if no value file has the record.
    */
-  async damage(broker: ClusterNode, record: number, kind: 'values' | 'shared'): Promise<string | undefined> {
+  async damage(broker: ClusterNode, record: number): Promise<string | undefined> {
     const root = path.join(this.cluster.dataDirOf(broker), 'broker');
     for (const name of await readdir(root, { recursive: true })) {
-      if (!name.startsWith(kind === 'shared' ? kind : `${TOPIC}-0.`) || !name.endsWith(`.${kind}`)) continue;
+      if (!name.startsWith(`${TOPIC}-0.`) || !name.endsWith('.values')) continue;
       const file = await open(path.join(root, name), 'r+');
       const at = (await file.readFile()).indexOf(bytesOf(record, RECORD_BYTES));
       if (at >= 0) await file.write(bytesOf(-record, BLOCK_BYTES), 0, BLOCK_BYTES, at - (at % BLOCK_BYTES));
@@ -99,15 +79,6 @@ class Drill {
       if (at >= 0) return path.join(root, name);
     }
     return undefined;
-  }
-
-  /** Damages one of the 512 records from `first` on. Not every write is large enough for a shared file. */
-  async damageShared(broker: ClusterNode, first: number): Promise<string> {
-    for (let record = first; record < first + 512; record += 64) {
-      const file = await this.damage(broker, record, 'shared');
-      if (file !== undefined) return file;
-    }
-    throw new Error(`The records from ${first} on are in no shared file of ${broker.name}`);
   }
 
   /** Fails unless the command exits with status 0. */
@@ -136,7 +107,7 @@ async function round(drill: Drill, how: 'running' | 'stop' | 'kill', firstRecord
   if (how !== 'running') await Promise.all(brokers.map((broker) => cluster[how](broker)));
   for (const [index, broker] of brokers.entries()) {
     const record = firstRecord + 512 * (index + 1);
-    assert(await drill.damage(broker, record, 'values'), `Record ${record} is in no value file of ${broker.name}`);
+    assert(await drill.damage(broker, record), `Record ${record} is in no value file of ${broker.name}`);
   }
   if (how !== 'running') await Promise.all(brokers.map((broker) => cluster.startNode(broker)));
   await drill.readAll();
@@ -151,25 +122,6 @@ async function round(drill: Drill, how: 'running' | 'stop' | 'kill', firstRecord
   );
 }
 
-async function sharedRound(drill: Drill, how: 'running' | 'stop' | 'kill', losesFile = false): Promise<void> {
-  const { cluster, acknowledged } = drill;
-  const brokers = cluster.of('broker');
-  await drill.writeShared(2560);
-  if (how !== 'running') await Promise.all(brokers.map((broker) => cluster[how](broker)));
-  const damaged = losesFile ? brokers.slice(0, 1) : brokers;
-  for (const [index, broker] of damaged.entries()) {
-    const file = await drill.damageShared(broker, acknowledged + 128 + 640 * index);
-    if (losesFile) await rm(file);
-  }
-  if (how !== 'running') await Promise.all(brokers.map((broker) => cluster.startNode(broker)));
-  await drill.readAll();
-  await drill.inSync();
-  await drill.command('scrub', 'start');
-  const copied = await Promise.all(damaged.map((broker) => drill.metric(broker, 'barnabas_log_repaired_bytes_total')));
-  console.log(`${how}, ${losesFile ? 'lost' : 'damaged'} shared file: the brokers copied ${copied.join(', ')} bytes`);
-  assert(Math.min(...copied) > 0, 'each damaged broker must repair its batches');
-}
-
 async function verifyClean(drill: Drill): Promise<void> {
   const { cluster } = drill;
   await drill.readAll();
@@ -180,9 +132,6 @@ async function verifyClean(drill: Drill): Promise<void> {
     'damage was left',
   );
   await drill.command('topics', 'verify-replicas', TOPIC);
-  // The command also fails while leaders return to the broker that was restarted last.
-  const areEqual = () => drill.command('topics', 'verify-replicas', NEIGHBOURS).then(() => true);
-  await until(areEqual, { what: 'equal replicas of the neighbours', ...WAIT });
   console.log(await drill.command('scrub', 'status'));
   for (const node of [...cluster.of('controller'), ...cluster.of('broker')]) {
     assert((await drill.metric(node, 'barnabas_scrub_last_verified_timestamp_seconds')) > 0);
@@ -201,10 +150,7 @@ async function run(dataDir: string, megabytes: number): Promise<number> {
   });
   const drill = new Drill(cluster);
   try {
-    await drill.client.admin().createTopics([
-      { name: TOPIC, partitions: 1, replicationFactor: 3 },
-      { name: NEIGHBOURS, partitions: NEIGHBOUR_PARTITIONS, replicationFactor: 3 },
-    ]);
+    await drill.client.admin().createTopics([{ name: TOPIC, partitions: 1, replicationFactor: 3 }]);
     while (drill.acknowledged * RECORD_BYTES < megabytes << 20) await drill.write(256);
     await drill.underLoad(async () => {
       await round(drill, 'running', 0);
@@ -212,8 +158,6 @@ async function run(dataDir: string, megabytes: number): Promise<number> {
       // These records are in the file that is being written, which recovery must read.
       await round(drill, 'kill', drill.acknowledged);
     });
-    for (const how of ['running', 'stop', 'kill'] as const) await sharedRound(drill, how);
-    await sharedRound(drill, 'stop', true);
     await verifyClean(drill);
   } finally {
     await drill.client.close(0);

@@ -270,10 +270,6 @@ const journal = fc.record({
   minValueFileBytes: fc.constantFrom(1, 150, 1_000_000),
   journalBytes: fc.constantFrom(0, 2_000, 1_000_000),
   maxJournaledBytes: fc.constantFrom(150, 65_536),
-  sharing: fc.constantFrom(
-    undefined,
-    ...[0, Infinity].map((minFileBytes) => ({ minValueBytes: 80, minWriteBytes: 0, minFileBytes })),
-  ),
 });
 
 /** Without a check after each step, the disk lags further behind the appends. */

@@ -117,7 +117,6 @@ export class World {
       clusterId: owner.clusterId ?? 'cluster-a',
       nodeId: owner.nodeId ?? 1,
       factory: this.options.factory ?? this.#memoryUntilCrash(),
-      mayUseSharedFiles: () => true,
       mayUseStateCheckpoints: this.options.mayUseStateCheckpoints ?? (() => true),
       ...(this.options.encrypt === undefined ? {} : { encrypt: this.options.encrypt }),
       // Disable the journal, which would repair the corruption that tests inject into a log's database.

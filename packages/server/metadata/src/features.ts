@@ -62,7 +62,7 @@ const CAPABILITIES = {
   journalLedger: [STORAGE_VERSION, 2, "the list of the journal's files"],
   /** A log starts from its checkpoint, and may have no database yet. */
   stateCheckpoints: [STORAGE_VERSION, 3, "checkpoints of the logs' state"],
-  /** An earlier release would read holes in value files, and reject the journal's records. */
+  /** Only release 0.4 writes them. An earlier one would read holes in value files, and reject the journal's records. */
   sharedFiles: [STORAGE_VERSION, 4, 'shared files, which store large batches once'],
   streamsGroups: [STREAMS_VERSION, 1, 'streams groups'],
   /** An earlier release would ignore a pause, a rate or a filter, and cannot load a redriven record. */

@@ -1,6 +1,6 @@
 /** Maps the broker's configuration and the cluster's feature levels to the options of its logs. */
 import type { LogManagerOptions, LogManager } from '@barnabas/log';
-import { supports } from '@barnabas/metadata';
+import { supports, wasDeleted } from '@barnabas/metadata';
 import { logDirectories } from '../config.js';
 import type { ReplicaNodeOptions } from './options.js';
 import { DiskSpaceMonitor } from '../disks/disk-space-monitor.js';
@@ -44,14 +44,13 @@ export function logManagerOptions(
       maxOpenDatabases: config['barnabas.log.max.open.partitions'],
       tailCacheBytes: config['barnabas.log.tail.cache.bytes'],
       journalBytes: config['barnabas.log.journal.bytes'],
-      ...(!config['barnabas.log.shared.files.enable'] && { sharing: undefined }),
       producerIdExpirationMs: config['producer.id.expiration.ms'],
       checkpointIntervalMs: config['replica.high.watermark.checkpoint.interval.ms'],
     },
     mayUseValueFiles: () => supports(follower.image, 'valueFiles'),
     mayUseJournalLedger: () => supports(follower.image, 'journalLedger'),
     mayUseStateCheckpoints: () => supports(follower.image, 'stateCheckpoints'),
-    mayUseSharedFiles: () => supports(follower.image, 'sharedFiles'),
+    wasTopicDeleted: (topicId) => wasDeleted(follower.image, topicId),
     mayRecordTruncations: () => supports(follower.image, 'truncations'),
     onOffline: (log, error) => owner.node?.driver.logFailed(log.topicId, log.partition, error),
     peers,

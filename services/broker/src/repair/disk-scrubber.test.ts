@@ -1,5 +1,5 @@
 import { deferred, DiskMonitor, noMetrics, silentLogger, VirtualTime } from '@barnabas/common';
-import type { ScrubProgress } from '@barnabas/log';
+import type { LossReport, ScrubProgress } from '@barnabas/log';
 import { SCRUB_CHECK_INTERVAL_MS } from '@barnabas/metadata';
 import { DiskScrubber } from './disk-scrubber.js';
 import type { ScrubbedReplica } from './disk-scrubber.js';
@@ -22,11 +22,13 @@ class Disk {
   isBusy = false;
   stored: ScrubProgress | undefined;
   offline: string | undefined;
+  reportLoss: (loss: LossReport) => void = () => undefined;
 
   async start(intervalMs = INTERVAL_MS): Promise<DiskScrubber> {
     const scrubber = new DiskScrubber({
       disk: {
         directory: '/logs',
+        watchLosses: (listener) => (this.reportLoss = listener),
         readScrubProgress: async () => this.stored,
         writeScrubProgress: async (progress) => void (this.stored = progress),
       },
@@ -139,4 +141,27 @@ it('with an interval of 0 a scrub runs only on demand, and reports an offline re
     verifiedBytes: 10 * MIB,
     problems: [expect.stringContaining('a-0 was not verified')],
   });
+});
+
+it('a log that reports a loss is a problem until it is verified, and stays one if that fails', async () => {
+  const disk = new Disk();
+  const scrubber = await disk.start(0);
+  disk.offline = 'a';
+  for (const topic of ['a', 'b']) disk.reportLoss({ topic, topicId: topic, partition: 0 });
+  expect(scrubber.status().problems).toEqual([expect.stringContaining('a-0'), expect.stringContaining('b-0')]);
+  await disk.pass(15_000);
+  expect(disk.steps).toHaveLength(10);
+  expect(scrubber.status()).toMatchObject({ isRunning: false, problems: ['a-0 was not verified: offline'] });
+  scrubber.stop();
+});
+
+it('a loss that cannot be verified is a problem that survives a restart', async () => {
+  const disk = new Disk();
+  const first = await disk.start(0);
+  disk.reportLoss({ topic: 'a', topicId: 'a', partition: 0, problem: 'a-0 has lost offsets' });
+  await disk.pass(1000);
+  first.stop();
+  const second = await disk.start(0);
+  expect([second.status().problems, disk.steps]).toEqual([['a-0 has lost offsets'], []]);
+  second.stop();
 });

@@ -1,10 +1,11 @@
 /**
  * Verifies the replicas of one log directory in the order of their ids. Owns the schedule, the rate limit and the
- * position that survives a restart. The logs find and repair the damage. Protocol: docs/protocols/repair.md
+ * position that survives a restart. The logs find and repair the damage. A log that reports a loss is verified at
+ * once, and counts as a problem until then. Protocol: docs/protocols/repair.md
  */
-import { InvariantError, partitionDataId } from '@barnabas/common';
+import { formatPartition, InvariantError, partitionDataId } from '@barnabas/common';
 import type { Timer } from '@barnabas/common';
-import type { RepairableDisk, ScrubProgress, TopicPartition, RepairableLog } from '@barnabas/log';
+import type { LossReport, RepairableDisk, ScrubProgress, TopicPartition, RepairableLog } from '@barnabas/log';
 import { MAX_SCRUB_PROBLEMS, reportedScrub, SCRUB_CHECK_INTERVAL_MS, ScrubMetrics } from '@barnabas/metadata';
 import { toBarnabasError } from '@barnabas/protocol';
 import type { v1 } from '@barnabas/protocol';
@@ -50,6 +51,9 @@ export class DiskScrubber {
   #cause: 'request' | 'schedule' = 'schedule';
   #state: 'new' | 'started' | 'stopped' = 'new';
   #timer: Timer | undefined;
+  /** The logs that have reported a loss and are not verified yet, by id. */
+  readonly #suspects = new Map<string, string>();
+  #verifying: Promise<void> = Promise.resolve();
 
   constructor(private readonly options: DiskScrubberOptions) {
     this.#metrics = new ScrubMetrics(options.environment.metrics);
@@ -63,6 +67,7 @@ export class DiskScrubber {
     this.#state = 'started';
     this.#update(stored ?? NEVER);
     this.#schedule();
+    this.options.disk.watchLosses((loss) => this.#onLoss(loss));
     if (this.#progress.position !== undefined) void this.#run();
   }
 
@@ -82,11 +87,12 @@ export class DiskScrubber {
   }
 
   #status(): v1.DiskScrub {
-    const { position, lastVerifiedMs, verifiedBytes, repairedBytes, problems } = this.#progress;
+    const { position, lastVerifiedMs, verifiedBytes, repairedBytes } = this.#progress;
+    const problems = [...this.#progress.problems, ...this.#suspects.values()].slice(0, MAX_SCRUB_PROBLEMS);
     const isRunning = position !== undefined;
     const totalBytes = Math.max(verifiedBytes, isRunning ? this.#totalBytes : 0);
     const { directory: path } = this.options.disk;
-    return { path, isRunning, lastVerifiedMs, verifiedBytes, totalBytes, repairedBytes, problems: [...problems] };
+    return { path, isRunning, lastVerifiedMs, verifiedBytes, totalBytes, repairedBytes, problems };
   }
 
   stop(): void {
@@ -111,6 +117,33 @@ export class DiskScrubber {
       if (position === undefined && isDue) this.restart('schedule');
       this.#schedule();
     });
+  }
+
+  #onLoss(loss: LossReport): void {
+    const id = partitionDataId(loss);
+    if (this.#state === 'stopped' || this.#suspects.has(id)) return;
+    if (loss.problem === undefined)
+      this.#suspects.set(id, `${formatPartition(loss)} may have lost batches, and is being verified`);
+    else this.#report(loss.problem);
+    this.#update({});
+    this.#verifying = this.#verifying.then(() => this.#verifySuspect(id));
+  }
+
+  /** Runs beside a pass, whose position it leaves alone. Never rejects. */
+  async #verifySuspect(id: string): Promise<void> {
+    const isOver = (): boolean => this.#state === 'stopped';
+    try {
+      const replicas = this.#suspects.has(id) && !isOver() ? await this.options.replicas() : [];
+      const replica = replicas.find((each) => partitionDataId(each) === id);
+      if (replica !== undefined) await this.#scrub(replica, 0, isOver, false);
+    } catch (error) {
+      if (isOver()) return;
+      if (error instanceof InvariantError) return this.options.onFault(error);
+      this.#report(`The directory cannot be read: ${toBarnabasError(error).message}`);
+    }
+    this.#suspects.delete(id);
+    this.#update({});
+    if (!isOver()) await this.#store();
   }
 
   async #run(): Promise<void> {
@@ -140,7 +173,7 @@ export class DiskScrubber {
     await this.#store();
   }
 
-  async #scrub(replica: ScrubbedReplica, fromOffset: number, isOver: () => boolean): Promise<void> {
+  async #scrub(replica: ScrubbedReplica, fromOffset: number, isOver: () => boolean, isPass = true): Promise<void> {
     const { disk, environment, bytesPerSecond } = this.options;
     /** Fixed at the first step, because producers may be faster than the scrubber. */
     let endOffset: number | undefined;
@@ -159,12 +192,14 @@ export class DiskScrubber {
         isReported ||= step.problem !== undefined;
         this.#metrics.verified(disk.directory, step.verifiedBytes);
         this.#update({
-          position: { log: partitionDataId(replica), offset },
-          verifiedBytes: this.#progress.verifiedBytes + step.verifiedBytes,
+          ...(isPass && {
+            position: { log: partitionDataId(replica), offset },
+            verifiedBytes: this.#progress.verifiedBytes + step.verifiedBytes,
+          }),
           repairedBytes: this.#progress.repairedBytes + step.repairedBytes,
         });
         if (environment.clock.monotonic() - this.#storedAtMs >= STORE_INTERVAL_MS) await this.#store();
-        await this.#pacer.take(this.#costOf(step.verifiedBytes, tookMs));
+        await this.#pacer.take(isPass ? this.#costOf(step.verifiedBytes, tookMs) : step.verifiedBytes);
       } catch (error) {
         if (isOver() || error instanceof InvariantError) throw error;
         if (endOffset === undefined || ++failures >= MAX_ATTEMPTS) {

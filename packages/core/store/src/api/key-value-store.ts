@@ -26,19 +26,8 @@ export type StoreOperation =
       readonly value: Uint8Array;
       /** The CRC32C of the value from byte `from` on, if the caller already has it. Avoids recomputing it. */
       readonly known?: { readonly from: number; readonly crc32c: number };
-      /** Set by the journal: the value is already synced there, so a value file need not store it again. */
-      readonly shared?: SharedPlace | undefined;
     }
   | { readonly type: 'del'; readonly key: Uint8Array };
-
-/** The position `at` in the shared file with the id `file` (layers/3-value-files/shared-files.ts). */
-export interface SharedPlace {
-  readonly file: number;
-  readonly at: number;
-}
-
-/** The buffers of a write that are in shared files. Only SparseValueFiles uses that; a disk writes all of them. */
-export type SharedPlaces = ReadonlyMap<Uint8Array, SharedPlace>;
 
 /** Adds to the copy of a value file the values that its original has in shared files. */
 export type CompleteCopy = (valueFile: string) => Promise<void>;
@@ -253,13 +242,7 @@ export interface ValueFiles {
   /** Opens a file to read it or to write its end frame. */
   open(name: string): Promise<ValueFile>;
   /** Opens or creates a file, writes and syncs the bytes, and closes it, in fewer steps than the other calls need. */
-  writeOnce(
-    name: string,
-    bytes: readonly Uint8Array[],
-    position: number,
-    isNew: boolean,
-    places?: SharedPlaces,
-  ): Promise<void>;
+  writeOnce(name: string, bytes: readonly Uint8Array[], position: number, isNew: boolean): Promise<void>;
   /** Keeps bytes of a file that recovery cannot use, and returns where, or undefined if the files have no disk. */
   setAside(name: string, bytes: Buffer): Promise<string | undefined>;
   remove(name: string): Promise<void>;
@@ -268,11 +251,7 @@ export interface ValueFiles {
 export interface ValueFile {
   size(): Promise<number>;
   /** Writes the bytes at a position. With `sync`, everything written so far is then on disk. One call at a time. */
-  write(
-    bytes: readonly Uint8Array[],
-    position: number,
-    options: { readonly sync: boolean; readonly places?: SharedPlaces | undefined },
-  ): Promise<void>;
+  write(bytes: readonly Uint8Array[], position: number, options: { readonly sync: boolean }): Promise<void>;
   sync(): Promise<void>;
   /** Truncates the file to this size. */
   truncate(size: number): Promise<void>;

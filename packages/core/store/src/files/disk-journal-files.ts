@@ -18,7 +18,7 @@ import { syncFile } from './write-ahead-files.js';
 const HAS_DSYNC = process.platform === 'linux';
 const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | (HAS_DSYNC ? constants.O_DSYNC : 0);
 
-/** The first steps are smaller, because a file whose values are in a shared file stays small. */
+/** The first steps are smaller, because the file of an idle broker stays small. */
 const [FIRST_PREALLOCATED_BYTES, PREALLOCATED_BYTES] = [128 * 1024, 512 * 1024];
 /** Larger appends would consume the preallocated zeros immediately, which only doubles the bytes written. */
 const MAX_PREALLOCATING_APPEND_BYTES = 64 * 1024;

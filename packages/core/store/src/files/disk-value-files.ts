@@ -8,7 +8,6 @@ import { syncPath } from '@barnabas/common/file-sync';
 import { codeOf, toStoreError } from './level-errors.js';
 import { setAside } from './quarantine-files.js';
 import type { ValueFile, ValueFiles } from '../api/key-value-store.js';
-import { AlignedMemory, uncached } from './uncached-file.js';
 import { syncFile } from './write-ahead-files.js';
 import { isExtentsFile, isValueFile, sharedIdOf } from './value-file-names.js';
 
@@ -19,8 +18,6 @@ const [SYNCED, PLAIN] = [constants.O_RDWR | (HAS_DSYNC ? constants.O_DSYNC : 0),
 const [datasync, openFile, closeFile] = [promisify(fdatasync), promisify(openDescriptor), promisify(close)];
 
 export class DiskValueFiles implements ValueFiles {
-  #aligned: AlignedMemory | undefined;
-
   constructor(private readonly location: string) {}
 
   async list(): Promise<readonly string[]> {
@@ -37,10 +34,7 @@ export class DiskValueFiles implements ValueFiles {
     try {
       file = await open(path, SYNCED | constants.O_CREAT | constants.O_EXCL, 0o600);
       await syncFile(this.location, 'all');
-      const created = new DiskValueFile(path, file);
-      return sharedIdOf(name) === undefined
-        ? created
-        : uncached(created, path, (this.#aligned ??= new AlignedMemory()));
+      return new DiskValueFile(path, file);
     } catch (error) {
       await file?.close().catch(() => undefined);
       throw toStoreError(error, this.location);

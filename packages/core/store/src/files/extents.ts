@@ -9,7 +9,12 @@
  */
 import { crc32c } from '@node-rs/crc32';
 import { findFlipBetween, findFlippedBit, withoutFlips } from './crc-bit-repair.js';
-import type { SharedPlace } from '../api/key-value-store.js';
+
+/** The position `at` in the shared file with the id `file`. */
+export interface SharedPlace {
+  readonly file: number;
+  readonly at: number;
+}
 
 export interface Extent extends SharedPlace {
   readonly position: number;
@@ -18,19 +23,6 @@ export interface Extent extends SharedPlace {
 
 export const EXTENT_BYTES = 24;
 const CRC_AT = 20;
-
-export function encodeExtents(extents: readonly Extent[]): Buffer {
-  const bytes = Buffer.allocUnsafe(extents.length * EXTENT_BYTES);
-  extents.forEach(({ position, length, file, at }, index) => {
-    const start = index * EXTENT_BYTES;
-    bytes.writeUInt32BE(position, start);
-    bytes.writeUInt32BE(length, start + 4);
-    bytes.writeUIntBE(file, start + 8, 6);
-    bytes.writeUIntBE(at, start + 14, 6);
-    bytes.writeUInt32BE(crc32c(bytes.subarray(start, start + CRC_AT)), start + CRC_AT);
-  });
-  return bytes;
-}
 
 /** Corrects a flipped bit, and skips entries with other damage. `end` follows the last entry that was returned. */
 export function decodeExtents(bytes: Buffer, valueFileBytes = Infinity): { extents: Extent[]; end: number } {

@@ -24,8 +24,10 @@ export const isExtentsFile = (name: string): boolean =>
 /** The directory of the shared files, next to the stores that use them. */
 export const SHARED_DIRECTORY = 'shared';
 export const sharedNameOf = (id: number): string => `${String(id).padStart(15, '0')}.shared`;
+/** The bytes of a shared file that may belong to an absent store, at their original positions. */
+export const unclaimedNameOf = (id: number): string => `${String(id).padStart(15, '0')}.unclaimed`;
 export const sharedIdOf = (name: string): number | undefined =>
-  /^\d{15}\.shared$/.test(name) ? Number.parseInt(name, 10) : undefined;
+  /^\d{15}\.(shared|unclaimed)$/.test(name) ? Number.parseInt(name, 10) : undefined;
 
 export function nameOf(number: number, firstKey: Uint8Array): ValueFileName {
   const key = Buffer.from(firstKey);

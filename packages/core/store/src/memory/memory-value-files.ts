@@ -94,10 +94,10 @@ export type ChangeDisk = (change: () => void) => Promise<void>;
 /** `writeOnce` for files that have no faster way. */
 export async function writeInSteps(
   files: ValueFiles,
-  ...[name, bytes, position, isNew, places]: Parameters<ValueFiles['writeOnce']>
+  ...[name, bytes, position, isNew]: Parameters<ValueFiles['writeOnce']>
 ): Promise<void> {
   const file = await (isNew ? files.create(name) : files.open(name));
-  await file.write(bytes, position, { sync: true, places }).finally(() => file.close());
+  await file.write(bytes, position, { sync: true }).finally(() => file.close());
 }
 
 export class MemoryValueFiles implements ValueFiles {

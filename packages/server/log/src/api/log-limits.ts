@@ -1,6 +1,5 @@
 /** Broker-wide size and time limits, and their defaults. */
 import { MiB } from '@barnabas/common';
-import type { JournalOptions } from '@barnabas/store';
 
 export interface LogLimits {
   /** Databases open at once (barnabas.log.max.open.partitions); those in use are never closed. */
@@ -25,8 +24,6 @@ export interface LogLimits {
   readonly maxSegmentBytes?: number;
   /** Synced writes up to this size always go to the journal. */
   readonly maxJournaledBytes: number;
-  /** Which journaled batches stay in shared files instead of being written again. Undefined for none. */
-  readonly sharing: JournalOptions['sharing'];
   /** Larger writes go to the journal while at least this many logs receive such writes. */
   readonly minJournaledWrites: number;
   /** A log with more unstable bytes than this is saturated. */
@@ -57,8 +54,6 @@ export const DEFAULT_LOG_LIMITS: LogLimits = Object.freeze({
   minValueFileBytes: 8 * 1024 + 1,
   journalBytes: 128 * MiB,
   maxJournaledBytes: 8 * 1024,
-  // A full batch of a Kafka producer qualifies. For smaller ones, the second sync costs more than the second write.
-  sharing: { minValueBytes: 12 * 1024, minWriteBytes: 256 * 1024, minFileBytes: MiB },
   minJournaledWrites: 5,
   maxUnstableBytes: 8 * MiB,
   producerIdExpirationMs: 24 * 3_600_000,

@@ -119,8 +119,8 @@ export interface LogManagerOptions {
   readonly mayUseJournalLedger?: () => boolean;
   /** Whether the cluster's storage.version allows logs to start from a checkpoint of their state, without a database. */
   readonly mayUseStateCheckpoints?: () => boolean;
-  /** Whether large batches may stay in the journal's shared files (storage.version 4). Defaults to false. */
-  readonly mayUseSharedFiles?: () => boolean;
+  /** Whether the metadata shows that a topic was deleted. A topic that it merely lacks does not count. */
+  readonly wasTopicDeleted?: (topicId: string) => boolean;
   /** Whether the cluster's metadata.version allows a record of truncated batches, which earlier releases do not update. */
   readonly mayRecordTruncations?: () => boolean;
   /** Called when a log goes offline because its disk failed or a stored batch is corrupt. */

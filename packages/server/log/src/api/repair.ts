@@ -74,6 +74,12 @@ export interface ScrubProgress {
   readonly problems: readonly string[];
 }
 
+/** A log that has lost records, or may have, and is online or has not been opened. */
+export interface LossReport extends TopicPartition {
+  /** Describes a loss that verifying the log can neither find nor repair. */
+  readonly problem?: string;
+}
+
 /** One log directory. */
 export interface RepairableDisk {
   readonly directory: string;
@@ -81,6 +87,8 @@ export interface RepairableDisk {
   readIntact(log: TopicPartition, range: RepairRange): Promise<RangeCopy | undefined>;
   /** The logs that have files here, or should have according to the checkpoints. */
   expectedLogs(): Promise<readonly LogId[]>;
+  /** Sets the one listener that must verify or report such logs. It also gets those that were found earlier. */
+  watchLosses(listener: (loss: LossReport) => void): void;
   readScrubProgress(): Promise<ScrubProgress | undefined>;
   writeScrubProgress(progress: ScrubProgress): Promise<void>;
 }

@@ -20,6 +20,7 @@ import { TierInspector } from '../partition/tier-inspector.js';
 import { DirectoryRepairs } from '../repair/directory-repairs.js';
 import { StateCheckpointer } from '../checkpoints/state-checkpointer.js';
 import { closedLog, rethrowFor } from '../storage/storage-errors.js';
+import { isCorruption } from '../storage/stored-ranges.js';
 import type { StoredPartitionLog } from '../partition/stored-partition-log.js';
 import { TailCache } from '../read/tail-cache.js';
 import type { LogSummary, PartitionLog } from '../api/partition-log.js';
@@ -36,6 +37,7 @@ import type { LogLimits } from '../api/log-limits.js';
 import type { LogId, TopicPartition } from '../api/topic-partition.js';
 import { DirectoryStorage } from '../storage/directory-storage.js';
 import { PartitionStorage } from '../storage/partition-storage.js';
+import { AbsentLogs } from './absent-logs.js';
 import type { LogEnvironment } from '../partition/log-parts.js';
 
 export async function openDirectory(options: LogManagerOptions): Promise<StoredLogManager> {
@@ -46,6 +48,9 @@ export async function openDirectory(options: LogManagerOptions): Promise<StoredL
     onFlushFailed: (location, error) => void created.promise.then((owner) => owner.flushFailed(location, error)),
     onChanged: (location) => manager?.states.changed(location),
     beforeReplay: async (location) => (await created.promise).flushUnopened(location),
+    checkReplay: async (location) => (await created.promise).checkReplay(location),
+    onLost: (location) => manager?.valuesLost(location),
+    permitUnclaimed: async (names) => manager?.absent.permitUnclaimed(names),
   });
   manager = new StoredLogManager(options, files);
   created.resolve(manager);
@@ -78,6 +83,7 @@ export class StoredLogManager {
   readonly deleted: DeletedLogs;
   readonly states: StateCheckpointer;
   readonly repairs: DirectoryRepairs;
+  readonly absent: AbsentLogs;
   /** By topic id and partition. A move hands an entry to another directory. */
   readonly openLogs = new Map<string, OpenLog>();
   readonly #limits: LogLimits;
@@ -118,7 +124,8 @@ export class StoredLogManager {
       quietMs: this.#limits.checkpointIntervalMs / STATE_ROUNDS_PER_INTERVAL,
     });
     this.#tierInspector = new TierInspector(options);
-    this.#opener = new LogOpener(files);
+    this.#opener = new LogOpener(files, (loss) => this.repairs.reportLoss(loss));
+    this.absent = new AbsentLogs(files, this);
     this.repairs = new DirectoryRepairs(files, (id) => {
       this.#checkOpen();
       return this.log(id)?.repair;
@@ -243,7 +250,28 @@ export class StoredLogManager {
       error,
       action: 'check the disk; the journal keeps the records, and the broker retries',
     });
-    this.#logAt(location)?.writeFailed(error);
+    const [log, stored] = [this.#logAt(location), this.files.logAt(location)];
+    if (log !== undefined) log.writeFailed(error);
+    else if (stored !== undefined && isCorruption(error)) this.repairs.reportLoss(stored);
+  }
+
+  /** A shared file that has batches of this database is missing or unreadable. */
+  valuesLost(location: string): void {
+    const log = this.files.logAt(location);
+    this.options.logger.error('A shared file with batches of a partition log is missing or unreadable', {
+      location,
+      action:
+        log === undefined
+          ? 'check the disk; this copy is not in use, and is verified if it is used again'
+          : 'check the disk; the broker verifies the log and repairs it from other replicas, and "barnabas cluster health" reports any damage that remains',
+    });
+    if (log !== undefined) this.repairs.reportLoss(log);
+  }
+
+  /** See `LogOpener.checkPresent`. */
+  async checkReplay(location: string): Promise<void> {
+    const log = this.files.logAt(location);
+    if (log !== undefined) await this.#opener.checkPresent(log);
   }
 
   /** Flushes the journal's records of a log that has not been opened, without its database if possible. Never rejects. */

@@ -16,6 +16,8 @@ import type { LogEnvironment } from './log-parts.js';
 import { excludeRejectedObjects, fillGapsFromTier, recoverFromTier } from './recover-from-tier.js';
 import type { TierInspector } from './tier-inspector.js';
 import type { LogSummary } from '../api/partition-log.js';
+import type { LossReport } from '../api/repair.js';
+import { decodeKey } from '../format/keys.js';
 import type { OpenLogOptions } from '../api/manager-options.js';
 import type { LogId, TopicPartition } from '../api/topic-partition.js';
 import { decideRecovery } from '../recovery/decide-recovery.js';
@@ -60,7 +62,10 @@ export class LogOpener {
   /** An empty log loads without I/O, so thousands that have queued up would otherwise load in one turn. */
   #loads: TurnGate | undefined;
 
-  constructor(private readonly directory: DirectoryStorage) {}
+  constructor(
+    private readonly directory: DirectoryStorage,
+    private readonly onLoss: (loss: LossReport) => void,
+  ) {}
 
   /** Throws KAFKA_STORAGE_ERROR, and closes the storage, if the log is damaged or the disk fails. */
   async open(opening: Opening): Promise<StoredPartitionLog> {
@@ -69,6 +74,7 @@ export class LogOpener {
     this.unchangedLogs.delete(partitionDataId(partition));
     try {
       if (options.acceptLoss === true) await this.#recoveries.run(() => this.#repair(opening));
+      else await this.checkPresent(partition);
       const [expected, resumed] = await this.#resumes.run(async () => {
         const known = await this.#expected(partition);
         return [known, options.acceptLoss === true ? undefined : await this.#resume(storage, known)] as const;
@@ -79,6 +85,29 @@ export class LogOpener {
       await storage.close();
       throw storageError(partition, error);
     }
+  }
+
+  /**
+   * Throws KAFKA_STORAGE_ERROR if the directory of a log's only replica is absent, and the journal has its latest records.
+   * Replaying them would create a new directory, and they would be lost when the operator restores the original.
+   */
+  async checkPresent(log: TopicPartition): Promise<void> {
+    const { journal, options, checkpoints } = this.directory;
+    const location = this.directory.locationOf(log);
+    const [firstKey] = journal.pendingKeyBounds(location);
+    if (firstKey === undefined || !this.#isOnlyReplica(log) || options.wasTopicDeleted?.(log.topicId) === true) return;
+    if ((await (options.factory ?? levelStoreFactory).fingerprintOf(location)) !== undefined) return;
+    const { logStartOffset, localStartOffset, highWatermark } = await checkpoints.readLog(log);
+    const [start, journaledFrom] = [
+      Math.max(logStartOffset, localStartOffset),
+      decodeKey(Buffer.from(firstKey))?.offset,
+    ];
+    if (highWatermark > 0 && journaledFrom !== undefined && journaledFrom > start)
+      throw lostEnd(log, start, journaledFrom, 'its directory is missing, and the journal has only its later records');
+  }
+
+  #isOnlyReplica(log: LogId): boolean {
+    return (this.directory.options.peers?.sourcesOf(log).length ?? 0) === 0;
   }
 
   /** Reads a closed log without repairing it. Throws KAFKA_STORAGE_ERROR if the disk fails. */
@@ -180,6 +209,10 @@ export class LogOpener {
     if (outcome === 'torn-tail') await storage.truncate(state.logEndOffset, DISPOSABLE.unreadable);
     if (outcome !== 'resumed') await storage.sync();
     warnOfRepairs(environment.logger, partition, found, highWatermark);
+    if (highWatermark > state.logEndOffset && !facts.isLossAccepted && this.#isOnlyReplica(partition)) {
+      const lost = `offsets ${state.logEndOffset} to ${highWatermark - 1}`;
+      this.onLoss({ ...partition, problem: `${formatPartition(partition)} has lost ${lost}, which were not synced` });
+    }
     const checkpoint = await lowerCheckpoint(opening, expected, state);
     const offsets = {
       highWatermark: Math.min(highWatermark, state.logEndOffset),

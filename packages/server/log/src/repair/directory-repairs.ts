@@ -18,7 +18,15 @@ import { isComplete } from './fit-copy.js';
 import type { OnlineRepair } from './online-repair.js';
 import { RangeFetcher } from './range-fetcher.js';
 import { isCorruption, readIntactBatches } from '../storage/stored-ranges.js';
-import type { LogOutline, RangeCopy, RepairableDisk, RepairPeers, RepairRange, ScrubProgress } from '../api/repair.js';
+import type {
+  LogOutline,
+  LossReport,
+  RangeCopy,
+  RepairableDisk,
+  RepairPeers,
+  RepairRange,
+  ScrubProgress,
+} from '../api/repair.js';
 
 const NO_PEERS: RepairPeers = {
   nodeId: -1,
@@ -48,6 +56,8 @@ export class DirectoryRepairs implements RepairableDisk {
   /** Reading a damaged database copies it to TMPDIR, which can take longer than the caller waits before it retries. */
   readonly #privateCopies = new ConcurrencyLimit(1);
   readonly #setAsideReads = new Map<string, Promise<readonly Buffer[]>>();
+  readonly #unreported: LossReport[] = [];
+  #onLoss = (loss: LossReport): void => void this.#unreported.push(loss);
 
   constructor(
     private readonly files: DirectoryStorage,
@@ -120,6 +130,15 @@ export class DirectoryRepairs implements RepairableDisk {
       const at = id.lastIndexOf('/');
       return { topicId: id.slice(0, at), partition: Number(id.slice(at + 1)) };
     });
+  }
+
+  reportLoss(loss: LossReport): void {
+    this.#onLoss(loss);
+  }
+
+  watchLosses(listener: (loss: LossReport) => void): void {
+    this.#onLoss = listener;
+    for (const loss of this.#unreported.splice(0)) listener(loss);
   }
 
   async readScrubProgress(): Promise<ScrubProgress | undefined> {

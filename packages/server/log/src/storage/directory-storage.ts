@@ -1,10 +1,11 @@
 /** The files of one log directory: assembles the store's layers, and finds the databases of its logs, open or not. */
 import { DISPOSABLE, partitionDataId } from '@barnabas/common';
 import { levelStoreFactory, ValueFileStores } from '@barnabas/store';
-import type { JournaledStores, JournalEnvironment, KeyValueStore, StoreFactory } from '@barnabas/store';
+import type { JournaledStores, KeyValueStore, StoreFactory } from '@barnabas/store';
 import { Checkpoints } from '../checkpoints/checkpoints.js';
 import { directoryName, keyIndexName, parseDirectoryName } from '../format/directory-names.js';
 import { beginJournal, findJournalOf } from './log-journal.js';
+import type { JournalOwner } from './log-journal.js';
 import { DEFAULT_LOG_LIMITS } from '../api/log-limits.js';
 import { moveInDoubt } from './storage-errors.js';
 import type { LogManagerOptions, StoredLog } from '../api/manager-options.js';
@@ -32,10 +33,7 @@ export class DirectoryStorage {
     readonly unjournaled: StoreFactory,
   ) {}
 
-  static async open(
-    options: LogManagerOptions,
-    events: Pick<JournalEnvironment, 'onFlushFailed' | 'onChanged' | 'beforeReplay'>,
-  ): Promise<DirectoryStorage> {
+  static async open(options: LogManagerOptions, events: JournalOwner): Promise<DirectoryStorage> {
     const { directory, encrypt = (stores: StoreFactory) => stores } = options;
     const valueFiles = new ValueFileStores(options.factory ?? levelStoreFactory, {
       isAllowed: options.mayUseValueFiles ?? (() => true),

@@ -19,6 +19,9 @@ import { reportFailedClose } from './store-handle.js';
 /** Partition databases as offline tools read them, including the records that are only in the journal. */
 export const offlineLogStores: StoreFactory = withJournal(logStoreFactory, CHECKPOINTS);
 
+export type JournalOwner = Pick<JournalEnvironment, 'onFlushFailed' | 'onChanged' | 'beforeReplay' | 'checkReplay'> &
+  Omit<JournalEnvironment['sharedFiles'], 'onFailed'>;
+
 /** Its records need as much space again in their logs, and both must fit into the 5 % of the disk that brokers reserve. */
 const MAX_JOURNAL_SHARE = 0.025;
 /** The share of the memory budget for the journals of all directories. A recovery loads them whole. */
@@ -34,7 +37,7 @@ export function findJournalOf(
   factory: ValueFileStores,
   { limits, memory, moreDirectories = [] }: LogManagerOptions,
 ): Promise<FoundJournal> {
-  const { journalBytes, maxJournaledBytes, minJournaledWrites, sharing } = { ...DEFAULT_LOG_LIMITS, ...limits };
+  const { journalBytes, maxJournaledBytes, minJournaledWrites } = { ...DEFAULT_LOG_LIMITS, ...limits };
   const { totalBytes = Infinity } = factory.below.diskNow(directory) ?? {};
   const budgetBytes = (memory.limitBytes * MAX_BUDGET_SHARE) / (1 + moreDirectories.length);
   const maxGrownBytes = Math.floor(Math.min(totalBytes * MAX_JOURNAL_SHARE, budgetBytes));
@@ -43,7 +46,6 @@ export function findJournalOf(
     maxGrownBytes,
     maxPutBytes: maxJournaledBytes,
     minAppends: minJournaledWrites,
-    sharing,
   });
 }
 
@@ -100,7 +102,7 @@ export async function beginJournal(
   journal: FoundJournal,
   checkpoints: Checkpoints,
   options: LogManagerOptions,
-  owner: Pick<JournalEnvironment, 'onFlushFailed' | 'onChanged' | 'beforeReplay'>,
+  { onLost, permitUnclaimed, ...owner }: JournalOwner,
 ): Promise<JournaledStores> {
   const { directory, logger, clock, mayUseValueFiles = () => true, mayUseJournalLedger = () => true } = options;
   const limits = { ...DEFAULT_LOG_LIMITS, ...options.limits };
@@ -127,20 +129,18 @@ export async function beginJournal(
     isAllowed: mayUseValueFiles,
     ...owner,
     memory: options.memory,
-    mayShare: options.mayUseSharedFiles,
-    onSharedFileLost: (path) =>
-      logger.error('A shared file of a log directory is missing; some partitions have lost batches', {
-        path,
-        action: 'restore the file, or run "barnabas scrub start" to repair the partitions from other replicas',
-      }),
     onJournalFailed: reporter(
       'Failed to write or remove a journal file',
       'check the disk; no records are lost, but writes are slower while each log syncs separately',
     ),
-    onCleanupFailed: reporter(
-      'Failed to remove deleted records from the shared files of a log directory',
-      'check the disk and the permissions of its directories; no records are lost, and the broker retries',
-    ),
+    sharedFiles: {
+      onLost,
+      permitUnclaimed,
+      onFailed: reporter(
+        'Failed to move batches from the shared files of a log directory to their partitions',
+        'check the disk, its free space and the permissions of its directories; the broker keeps the batches, and retries',
+      ),
+    },
   };
   return journal.begin(environment, ledger, (report) => recordLosses(report, checkpoints, options));
 }

@@ -5,7 +5,7 @@
  * Replaces only the composition root (broker.ts). Metadata arrives as deltas of the real image, and streams and calls
  * go to the real handlers.
  */
-import { hasValueFiles, sharingOf } from '../disk/mounted-value-files.js';
+import { hasValueFiles } from '../disk/mounted-value-files.js';
 import {
   BrokerMetrics,
   ReplicaNode,
@@ -244,7 +244,6 @@ export class BrokerProcess {
       maxWriteBytes: 1000,
       minJournaledWrites,
       minValueFileBytes,
-      sharing: sharingOf(idleCloseMs),
       ...this.bug.limits,
     };
     // The hook for encryption is the only one above the journal. It also wraps the checkpoints' factory, which has no resume().
@@ -254,7 +253,6 @@ export class BrokerProcess {
       mayUseValueFiles: () => true,
       mayUseJournalLedger: () => true,
       mayUseStateCheckpoints: () => true,
-      mayUseSharedFiles: () => true,
     };
     const all = { ...options, factory, limits, encrypt, ...features };
     const opening = this.world.plan.hasLogMoves

@@ -4,7 +4,7 @@
  * Linux when each has its own descriptor.
  */
 import { writeInSteps } from '@barnabas/store';
-import type { JournalOptions, ValueFile, ValueFiles } from '@barnabas/store';
+import type { ValueFile, ValueFiles } from '@barnabas/store';
 import { withOverrides } from '../kernel/overrides.js';
 import type { Scope } from '../kernel/scheduler.js';
 import { diskError } from './disk-errors.js';
@@ -112,9 +112,3 @@ export function withFileOverrides(files: ValueFiles, overrides: Partial<ValueFil
  * 1.
  */
 export const hasValueFiles = (idleCloseMs: number): boolean => (idleCloseMs % 7) % 2 === 1;
-
-/** Most of those machines keep batches in shared files, and some of them dissolve each file at once. */
-export const sharingOf = (idleCloseMs: number): JournalOptions['sharing'] =>
-  hasValueFiles(idleCloseMs) && idleCloseMs % 5 > 0
-    ? { minValueBytes: 100, minWriteBytes: 0, minFileBytes: idleCloseMs % 5 === 1 ? Infinity : 0 }
-    : undefined;

@@ -26,7 +26,7 @@ export interface FoundFile {
   readonly lastSequence: number;
   readonly stores: ReadonlySet<string>;
   /** The id of the shared file that has its large values. */
-  readonly sharedFile: number | undefined;
+  readonly sharedFile?: number | undefined;
 }
 
 /** Unreadable bytes. They are 'torn' if they can be the file's last write, which was then never acknowledged. */

@@ -5,7 +5,7 @@
  *   puts     2, append, sequence, store, (key, value) …    one append to a store
  *   settled  3, append, below, store                       the store has synced its puts with lower sequences
  *   end      4, append                                     the last record of a file
- *   shared   5, append, sequence, store, (key, 0, value or key, 1, reference) …    like puts
+ *   shared   5, append, sequence, store, (key, 0, value or key, 1, reference) …    like puts; only release 0.4 writes it
  *
  * A reference locates a value in the journal file's shared file: its id, the position, and the three uint32
  * of Reference.
@@ -13,7 +13,8 @@
  * `append` is the file position at which the write that contains the record began; everything before it was synced by
  * then. The kind is one byte, numbers are uint48, and strings and bytes have a uint32 length prefix; all big-endian.
  */
-import type { Entry, SharedPlace, StoreOperation } from '../../api/key-value-store.js';
+import type { Entry, StoreOperation } from '../../api/key-value-store.js';
+import type { SharedPlace } from '../../files/extents.js';
 
 export interface Reference extends SharedPlace {
   readonly length: number;
@@ -37,8 +38,7 @@ const PUTS = 2;
 const SETTLED = 3;
 const END = 4;
 const SHARED = 5;
-const [INLINE, REFERENCED] = [0, 1];
-const REFERENCE_BYTES = 24;
+const INLINE = 0;
 const NUMBER_BYTES = 6;
 const LENGTH_BYTES = 4;
 const APPEND_AT = 1;
@@ -46,18 +46,9 @@ const APPEND_AT = 1;
 /** A record to be written. Its `append` position is known only when its write begins. */
 export type NewRecord =
   | { readonly kind: 'begin'; readonly stamp: Buffer }
-  | NewPuts
+  | { readonly kind: 'puts'; readonly sequence: number; readonly store: Buffer; readonly puts: readonly Put[] }
   | { readonly kind: 'settled'; readonly below: number; readonly store: Buffer }
   | { readonly kind: 'end' };
-
-export interface NewPuts {
-  readonly kind: 'puts';
-  readonly sequence: number;
-  readonly store: Buffer;
-  readonly puts: readonly Put[];
-  /** By the index of the put. Set before the record is written, if any of its values went to the shared file. */
-  references?: (Reference | undefined)[];
-}
 
 export type Put = Extract<StoreOperation, { readonly type: 'put' }>;
 
@@ -69,12 +60,7 @@ export function encodedBytes(record: NewRecord): number {
   if (record.kind === 'begin') return HEAD_BYTES + LENGTH_BYTES + record.stamp.length;
   let bytes = HEAD_BYTES + NUMBER_BYTES + LENGTH_BYTES + record.store.length;
   if (record.kind === 'settled') return bytes;
-  const { puts, references } = record;
-  puts.forEach(({ key, value }, index) => {
-    bytes += LENGTH_BYTES + key.length;
-    bytes += references?.[index] === undefined ? LENGTH_BYTES + value.length : REFERENCE_BYTES;
-  });
-  if (references !== undefined) bytes += puts.length;
+  for (const { key, value } of record.puts) bytes += 2 * LENGTH_BYTES + key.length + value.length;
   return bytes;
 }
 
@@ -87,22 +73,9 @@ export function encodeJournalRecord(record: NewRecord, append: number, target: B
     end = target.writeUIntBE(record.kind === 'puts' ? record.sequence : record.below, end, NUMBER_BYTES);
     end = writeSized(record.store, target, end);
   }
-  if (record.kind === 'puts') {
-    const { puts, references } = record;
-    if (references !== undefined) target[0] = SHARED;
-    puts.forEach(({ key, value }, index) => {
-      const reference = references?.[index];
-      end = writeSized(key, target, end);
-      if (references !== undefined) target[end++] = reference === undefined ? INLINE : REFERENCED;
-      end = reference === undefined ? writeSized(value, target, end) : writeReference(reference, target, end);
-    });
-  }
+  if (record.kind === 'puts')
+    for (const { key, value } of record.puts) end = writeSized(value, target, writeSized(key, target, end));
   return target.subarray(0, end);
-}
-
-function writeReference({ file, at, length, checkedFrom, crc32c }: Reference, target: Buffer, start: number): number {
-  const end = target.writeUIntBE(at, target.writeUIntBE(file, start, NUMBER_BYTES), NUMBER_BYTES);
-  return target.writeUInt32BE(crc32c, target.writeUInt32BE(checkedFrom, target.writeUInt32BE(length, end)));
 }
 
 function writeSized(bytes: Uint8Array, target: Buffer, at: number): number {

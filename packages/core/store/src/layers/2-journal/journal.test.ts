@@ -15,7 +15,6 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { deferred, DISPOSABLE, MemoryBudget, SeededRandom, VirtualTime } from '@barnabas/common';
-import { crc32c } from '@barnabas/protocol';
 import * as fc from 'fast-check';
 import {
   findJournal,
@@ -37,13 +36,17 @@ import type {
 import { readJournal } from './journal-content.js';
 import { findLosses } from './journal-losses.js';
 import { encodeJournalRecord } from './journal-records.js';
-import { SparseValueFiles } from '../3-value-files/sparse-value-files.js';
-import { sharedIdOf } from '../../files/value-file-names.js';
 import { MemoryFile } from '../../memory/memory-value-files.js';
 import { writeLog } from '../../files/write-ahead-log.js';
+import {
+  readFileOf,
+  sharedName,
+  sharedRecord,
+  shareValues,
+  writeFileOf,
+} from '../../../../../../test/support/shared-files.js';
 
 const LIMITS: JournalOptions = { maxBytes: 1_000_000, maxPutBytes: 100_000, minAppends: 1 };
-const SHARING = { minValueBytes: 60, minWriteBytes: 0, minFileBytes: 0 };
 const put = (key: number, value: string): StoreOperation => ({
   type: 'put',
   key: keyOf(key),
@@ -60,7 +63,7 @@ async function begin(
   disk: Disk | ValueFileStores,
   directory: string,
   limits = LIMITS,
-  { hasLedger = true, mayShare = true } = {},
+  { hasLedger = true, hasPermit = true } = {},
 ) {
   const factory =
     disk instanceof ValueFileStores ? disk : new ValueFileStores(disk, { isAllowed: () => false, minWriteBytes: 0 });
@@ -82,8 +85,11 @@ async function begin(
       onChanged: () => undefined,
       beforeReplay: async () => undefined,
       isAllowed: () => true,
-      mayShare: () => mayShare,
-      onSharedFileLost: (path) => failures.push(path),
+      sharedFiles: {
+        permitUnclaimed: async () => (hasPermit ? DISPOSABLE.temporary : undefined),
+        onLost: (location) => failures.push(`lost ${location}`),
+        onFailed: () => failures.push('shared'),
+      },
       onFlushFailed: (location) => failures.push(location),
       onJournalFailed: () => failures.push('journal'),
     },
@@ -150,111 +156,102 @@ describe('a journal in memory, with simulated crashes', () => {
     },
   );
 
-  test.each([
-    ['no', undefined],
-    ['lasting', SHARING],
-    ['short-lived', { ...SHARING, minFileBytes: Infinity }],
-  ])(
-    'with %s shared files, stores keep every synced write across crashes, and a replay never undoes a later change',
-    async (_files, sharing) => {
-      await fc.assert(
-        fc.asyncProperty(
-          fc.array(step, { maxLength: 60, size: 'max' }),
-          fc.constantFrom(600, 5000, 1e6),
-          fc.boolean(),
-          async (steps, maxBytes, hasValueFiles) => {
-            const memory = new MemoryStoreFactory();
-            const factory = () => (hasValueFiles ? withValueFiles(memory) : memory);
-            const limits = { maxBytes, maxPutBytes: 50, minAppends: sharing === undefined ? 2 : 1, sharing };
-            let world = await begin(factory(), '/d', limits);
-            const open = new Map<number, KeyValueStore>();
-            /** For each store: its entries, and how many of the last ones a crash may lose. */
-            const model = [0, 1, 2].map(() => ({ entries: [] as string[], unsynced: 0 }));
-            const opened = async (name: number): Promise<KeyValueStore> => {
-              const one = open.get(name) ?? (await world.stores.open(at(name)));
-              open.set(name, one);
-              return one;
-            };
-            const closed = async (name: number): Promise<void> => {
-              await open.get(name)?.close();
-              open.delete(name);
-            };
-            let next = 0;
-            for (const one of steps) {
-              // Not awaited, so that it runs during the next steps.
-              if (sharing !== undefined) void world.stores.shared.maintain();
-              const storeModel = 'store' in one ? model[one.store] : undefined;
-              if (one.do === 'append' && storeModel !== undefined) {
-                const value = `${next}`.padEnd(one.large ? 80 : 5, '.');
-                const writing = (await opened(one.store)).write([put(next, value)], {
-                  sync: one.synced,
-                  appends: true,
-                });
-                await writing;
-                storeModel.entries.push(`${next}=${value}`);
-                storeModel.unsynced = one.synced ? 0 : storeModel.unsynced + 1;
-                next++;
-                const how = { reverse: next % 2 === 0, chunkBytes: next % 3 === 0 ? 30 : 1e9 };
-                expect(await contentOf(await opened(one.store), how)).toEqual(storeModel.entries);
-              } else if (one.do === 'cut' && storeModel !== undefined && storeModel.entries.length > 0) {
-                const [last] = storeModel.entries.splice(-1);
-                await (await opened(one.store)).write([{ type: 'del', key: keyOf(parseInt(last ?? '', 10)) }], {
-                  sync: true,
-                });
-                storeModel.unsynced = 0;
-              } else if (one.do === 'rewrite' && storeModel !== undefined && storeModel.entries.length > 0) {
-                const at = storeModel.entries.length >> 1;
-                const key = parseInt(storeModel.entries[at] ?? '', 10);
-                storeModel.entries[at] = `${key}=new`;
-                await (await opened(one.store)).write([put(key, 'new')], { sync: true });
-                storeModel.unsynced = 0;
-              } else if (one.do === 'close' && 'store' in one) await closed(one.store);
-              else if (one.do === 'move' && 'store' in one && open.has(one.store)) {
-                // Rename the store and rename it back. In between, a different store uses its location.
-                await closed(one.store);
-                await world.stores.rename(at(one.store), '/d/aside');
-                const other = await world.stores.open(at(one.store));
-                await other.write([put(999_999, 'another')], SYNCED);
-                await other.close();
-                await world.stores.destroy(at(one.store), DISPOSABLE.temporary);
-                await world.stores.rename('/d/aside', at(one.store));
-              } else if (one.do === 'evict') {
+  test('stores keep every synced write across crashes, and a replay never undoes a later change', async () => {
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { maxLength: 60, size: 'max' }),
+        fc.constantFrom(600, 5000, 1e6),
+        fc.boolean(),
+        async (steps, maxBytes, hasValueFiles) => {
+          const memory = new MemoryStoreFactory();
+          const factory = () => (hasValueFiles ? withValueFiles(memory) : memory);
+          const limits = { maxBytes, maxPutBytes: 50, minAppends: 2 };
+          let world = await begin(factory(), '/d', limits);
+          const open = new Map<number, KeyValueStore>();
+          /** For each store: its entries, and how many of the last ones a crash may lose. */
+          const model = [0, 1, 2].map(() => ({ entries: [] as string[], unsynced: 0 }));
+          const opened = async (name: number): Promise<KeyValueStore> => {
+            const one = open.get(name) ?? (await world.stores.open(at(name)));
+            open.set(name, one);
+            return one;
+          };
+          const closed = async (name: number): Promise<void> => {
+            await open.get(name)?.close();
+            open.delete(name);
+          };
+          let next = 0;
+          for (const one of steps) {
+            const storeModel = 'store' in one ? model[one.store] : undefined;
+            if (one.do === 'append' && storeModel !== undefined) {
+              const value = `${next}`.padEnd(one.large ? 80 : 5, '.');
+              const writing = (await opened(one.store)).write([put(next, value)], {
+                sync: one.synced,
+                appends: true,
+              });
+              await writing;
+              storeModel.entries.push(`${next}=${value}`);
+              storeModel.unsynced = one.synced ? 0 : storeModel.unsynced + 1;
+              next++;
+              const how = { reverse: next % 2 === 0, chunkBytes: next % 3 === 0 ? 30 : 1e9 };
+              expect(await contentOf(await opened(one.store), how)).toEqual(storeModel.entries);
+            } else if (one.do === 'cut' && storeModel !== undefined && storeModel.entries.length > 0) {
+              const [last] = storeModel.entries.splice(-1);
+              await (await opened(one.store)).write([{ type: 'del', key: keyOf(parseInt(last ?? '', 10)) }], {
+                sync: true,
+              });
+              storeModel.unsynced = 0;
+            } else if (one.do === 'rewrite' && storeModel !== undefined && storeModel.entries.length > 0) {
+              const at = storeModel.entries.length >> 1;
+              const key = parseInt(storeModel.entries[at] ?? '', 10);
+              storeModel.entries[at] = `${key}=new`;
+              await (await opened(one.store)).write([put(key, 'new')], { sync: true });
+              storeModel.unsynced = 0;
+            } else if (one.do === 'close' && 'store' in one) await closed(one.store);
+            else if (one.do === 'move' && 'store' in one && open.has(one.store)) {
+              // Rename the store and rename it back. In between, a different store uses its location.
+              await closed(one.store);
+              await world.stores.rename(at(one.store), '/d/aside');
+              const other = await world.stores.open(at(one.store));
+              await other.write([put(999_999, 'another')], SYNCED);
+              await other.close();
+              await world.stores.destroy(at(one.store), DISPOSABLE.temporary);
+              await world.stores.rename('/d/aside', at(one.store));
+            } else if (one.do === 'evict') {
+              await world.stores.maintain();
+              await world.evict(at(one.store));
+              if (storeModel?.unsynced === 0 && open.has(one.store)) {
+                await open.get(one.store)?.write([put(next, 'closed')], SYNCED);
+                storeModel.entries.push(`${next++}=closed`);
                 await world.stores.maintain();
-                await world.evict(at(one.store));
-                if (storeModel?.unsynced === 0 && open.has(one.store)) {
-                  await open.get(one.store)?.write([put(next, 'closed')], SYNCED);
-                  storeModel.entries.push(`${next++}=closed`);
-                  await world.stores.maintain();
-                }
-              } else if (one.do === 'tidy') await world.stores.maintain();
-              else if (one.do === 'stop' || one.do === 'crash') {
-                if (one.do === 'stop') {
-                  for (const name of [...open.keys()]) await closed(name);
-                  await world.stores.close();
-                  await world.lock.close();
-                  expect(await memory.journalFiles('/d').list()).toEqual([]);
-                } else memory.crash(new SeededRandom(one.seed), { holes: one.holes });
-                open.clear();
-                world = await begin(factory(), '/d', limits);
-                expect(world.report).toMatchObject(UNDAMAGED);
-                for (const [name, each] of model.entries()) {
-                  const found = await contentOf(await opened(name));
-                  expect(each.entries).toEqual(expect.arrayContaining(found));
-                  expect(found).toEqual(
-                    expect.arrayContaining(each.entries.slice(0, each.entries.length - each.unsynced)),
-                  );
-                  Object.assign(each, { entries: found, unsynced: found.length });
-                }
+              }
+            } else if (one.do === 'tidy') await world.stores.maintain();
+            else if (one.do === 'stop' || one.do === 'crash') {
+              if (one.do === 'stop') {
+                for (const name of [...open.keys()]) await closed(name);
+                await world.stores.close();
+                await world.lock.close();
+                expect(await memory.journalFiles('/d').list()).toEqual([]);
+              } else memory.crash(new SeededRandom(one.seed), { holes: one.holes });
+              open.clear();
+              world = await begin(factory(), '/d', limits);
+              expect(world.report).toMatchObject(UNDAMAGED);
+              for (const [name, each] of model.entries()) {
+                const found = await contentOf(await opened(name));
+                expect(each.entries).toEqual(expect.arrayContaining(found));
+                expect(found).toEqual(
+                  expect.arrayContaining(each.entries.slice(0, each.entries.length - each.unsynced)),
+                );
+                Object.assign(each, { entries: found, unsynced: found.length });
               }
             }
-            for (const [name, { entries }] of model.entries())
-              expect(await contentOf(await opened(name))).toEqual(entries);
-          },
-        ),
-        { seed: 11, numRuns: 200 },
-      );
-    },
-  );
+          }
+          for (const [name, { entries }] of model.entries())
+            expect(await contentOf(await opened(name))).toEqual(entries);
+        },
+      ),
+      { seed: 11, numRuns: 200 },
+    );
+  });
 
   test.each([
     ['deleted', { type: 'del', key: keyOf(2) }, ['1=old']],
@@ -660,81 +657,65 @@ describe('a journal over LevelDB', () => {
   });
 });
 
-describe('shared files', () => {
-  const limits = { ...LIMITS, sharing: SHARING };
-  const valueOf = (name: string, key: number) => `${name}${key}`.padEnd(key % 5 === 4 ? 9 : 3000, `<${name}>`);
-  const expected = (name: string, count = 20) =>
-    Array.from({ length: count }, (_, key) => `${key}=${valueOf(name, key)}`);
-  /** With a known checksum, as a batch has it. */
-  const putOf = (name: string, key: number): StoreOperation => {
-    const value = Buffer.from(valueOf(name, key));
-    return { type: 'put', key: keyOf(key), value, known: { from: 5, crc32c: crc32c(value.subarray(5)) } };
-  };
-  type World = Awaited<ReturnType<typeof begin>>;
+describe('the shared files of release 0.4', () => {
+  const COUNT = 20;
+  const valueOf = (name: string, key: number) => `${name}${key}`.padEnd(key % 5 === 4 ? 70 : 9000, `<${name}>`);
+  const expected = (name: string) => Array.from({ length: COUNT }, (_, key) => `${key}=${valueOf(name, key)}`);
+  let [disk, directory]: [Disk, string] = [levelStoreFactory, ''];
+  let memory: MemoryStoreFactory;
+  let world: Awaited<ReturnType<typeof begin>>;
+  const at = (name: string) => `${directory}/${name}`;
+  const shared = () => disk.valueFiles(at('shared'));
+  const start = async (hasPermit = true) =>
+    (world = await begin(withValueFiles(disk), directory, LIMITS, { hasPermit }));
+  const stop = () => world.stores.close().then(() => world.lock.close());
+  const restart = (hasPermit = true) => stop().then(() => start(hasPermit));
+  const limitSpace = (usableBytes: number) =>
+    jest.spyOn(disk, 'diskNow').mockReturnValue({ totalBytes: 1e9, usableBytes });
 
-  async function sweep({ stores }: World): Promise<void> {
-    for (let run = 0; run < 10; run++) await stores.shared.maintain();
+  async function sweep(): Promise<void> {
+    for (let run = 0; run < 7; run++) await world.stores.shared.maintain();
   }
 
-  /** The shared files that are not empty. */
-  async function filledIn(memory: MemoryStoreFactory): Promise<string[]> {
-    const files = memory.valueFiles('/d/shared');
-    const found: string[] = [];
-    for (const name of await files.list()) if ((await (await files.open(name)).size()) > 0) found.push(name);
-    return found;
+  async function read(name: string): Promise<string[]> {
+    const store = await world.stores.open(at(name));
+    return contentOf(store).finally(() => store.close());
   }
+
+  /** The shared files and extents files. */
+  async function leftovers(): Promise<string[]> {
+    const lists = (await disk.list(directory, { includesLinks: true })).map((name) => disk.valueFiles(at(name)).list());
+    return (await Promise.all(lists)).flat().filter((name) => !name.endsWith('.values'));
+  }
+
+  async function sharedText(): Promise<string> {
+    return (await Promise.all((await shared().list()).map((name) => readFileOf(shared(), name)))).join();
+  }
+
+  /** The stores a, b and c take turns in two shared files. */
+  async function build(): Promise<void> {
+    for (const name of 'abc') {
+      const store = await withValueFiles(disk).open(at(name));
+      for (let key = 0; key < COUNT; key++) await store.write([put(key, valueOf(name, key))], SYNCED);
+      await store.close();
+    }
+    await shareValues(disk, directory);
+  }
+
+  async function buildInMemory(): Promise<void> {
+    memory = new MemoryStoreFactory();
+    [disk, directory] = [memory, '/d'];
+    await build();
+  }
+
+  afterEach(() => void jest.restoreAllMocks());
 
   describe('on disk', () => {
     let root: string;
-    let world: World;
-    const at = (name: string) => join(root, 'd', name);
-    /** Without the empty file that records the highest id. */
-    async function sharedFiles(): Promise<string[]> {
-      const found: string[] = [];
-      for (const name of await readdir(at('shared')))
-        if ((await stat(at(`shared/${name}`))).size > 0) found.push(at(`shared/${name}`));
-      return found;
-    }
-    const start = async (options = limits as JournalOptions, mayShare = true) =>
-      (world = await begin(withValueFiles(levelStoreFactory), join(root, 'd'), options, { mayShare }));
-    const stop = () => world.stores.close().then(() => world.lock.close());
-    const restart = (options?: JournalOptions) => stop().then(() => start(options));
-    const read = async (name: string) => {
-      const store = await world.stores.open(at(name));
-      return contentOf(store).finally(() => store.close());
-    };
-    /** The files that contain a value of the store. */
-    async function holding(name: string): Promise<string[]> {
-      const found: string[] = [];
-      for (const file of await readdir(at(''), { recursive: true })) {
-        if ((await stat(at(file))).isFile() && (await readFile(at(file))).includes(`<${name}>`.repeat(100)))
-          found.push(file);
-      }
-      return found;
-    }
-    async function write({ closes = true } = {}): Promise<void> {
-      const stores = await Promise.all(['a', 'b'].map((name) => world.stores.open(at(name))));
-      for (const store of stores) await store.sync();
-      for (let key = 0; key < 20; key++)
-        await Promise.all(stores.map((store, index) => store.write([putOf('ab'[index] ?? '', key)], SYNCED)));
-      if (closes) for (const store of stores) await store.close();
-    }
-    /** Leaves the puts in the journal, as a killed process does. */
-    async function writeAndKill(): Promise<string> {
-      await write({ closes: false });
-      await world.stores.journal.close();
-      await world.databases.closeAll();
-      await world.lock.close();
-      return (await sharedFiles())[0] ?? '';
-    }
-    async function change(path: string, edit: (bytes: Buffer) => unknown): Promise<void> {
-      const bytes = await readFile(path);
-      edit(bytes);
-      await writeFile(path, bytes);
-    }
-
     beforeEach(async () => {
       root = await mkdtemp(join(tmpdir(), 'barnabas-shared-'));
+      [disk, directory] = [levelStoreFactory, join(root, 'd')];
+      await build();
       await start();
     });
     afterEach(async () => {
@@ -742,36 +723,59 @@ describe('shared files', () => {
       await rm(root, { recursive: true, force: true });
     });
 
-    test('a large value is written once, counts as the size of its store, and stays while all are needed', async () => {
-      await write();
-      await restart();
-      await sweep(world);
-      expect(await holding('a')).toEqual([expect.stringMatching(/^shared/)]);
-      expect(await read('a')).toEqual(expected('a'));
-      expect(await world.stores.sizeOf(at('a'))).toBeGreaterThan(16 * 3000);
-      const copy = await withJournal(withValueFiles(levelStoreFactory), 'lock').openReadOnly(`${at('b')}/`);
-      expect(await contentOf(copy, { reverse: true, chunkBytes: 10_000 })).toEqual(expected('b'));
-      await copy.close();
-    });
-
-    test('a flush that starts while the journal writes does not write the value again', async () => {
+    test('they are dissolved into open, set-aside and linked stores, while a tool reads a copy', async () => {
+      await world.stores.rename(at('b'), at('b.aside'));
+      await rename(at('c'), join(root, 'elsewhere'));
+      await symlink(join(root, 'elsewhere'), at('c'));
       const store = await world.stores.open(at('a'));
-      await store.sync();
-      await Promise.all([store.write([put(0, valueOf('a', 0))], SYNCED), store.close()]);
-      expect(await holding('a')).toEqual([expect.stringMatching(/^shared/)]);
+      const copy = await withJournal(withValueFiles(disk), 'lock').openReadOnly(`${at('b.aside')}/`);
+      expect([await contentOf(store), await contentOf(copy)]).toEqual([expected('a'), expected('b')]);
+      await sweep();
+      expect([await leftovers(), world.failures]).toEqual([[], []]);
+      expect([await contentOf(store), await contentOf(copy)]).toEqual([expected('a'), expected('b')]);
+      expect([await read('b.aside'), await read('c')]).toEqual([expected('b'), expected('c')]);
+      await Promise.all([store.close(), copy.close()]);
     });
 
-    test('none are written until the cluster allows them', async () => {
-      await stop();
-      await start(limits, false);
-      await write();
+    test('an absent store keeps its values, and only those stay (SF2)', async () => {
+      await rename(at('b'), join(root, 'away'));
+      await restart(false);
+      limitSpace(0);
+      await world.stores.destroy(at('c'), DISPOSABLE.temporary);
+      await sweep();
+      expect([...new Set((await sharedText()).match(/<.>/g))]).toEqual(['<b>']);
+      await restart(false);
+      await sweep();
+      await rename(join(root, 'away'), at('b'));
       await restart();
-      expect((await readdir(at(''), { recursive: true })).filter((name) => /shared|extents/.test(name))).toEqual([]);
+      expect(await read('b')).toEqual(expected('b'));
+      await sweep();
+      expect([await leftovers(), world.failures]).toEqual([[], []]);
+      expect([await read('a'), await read('b')]).toEqual([expected('a'), expected('b')]);
     });
+
+    test('a copy in another directory is complete, even if they are dissolved meanwhile', async () => {
+      const to = join(root, 'other', 'a');
+      const copy = disk.copy.bind(disk);
+      jest
+        .spyOn(disk, 'copy')
+        .mockImplementationOnce((from, _to, signal, complete) =>
+          copy(from, to, signal, (name) => sweep().then(() => complete?.(name))),
+        );
+      await world.stores.copy(at('a'), to);
+      expect((await readdir(to)).filter((name) => name.endsWith('.extents'))).toEqual([]);
+      const store = await withValueFiles(disk).open(to);
+      expect(await contentOf(store).finally(() => store.close())).toEqual(expected('a'));
+      await sweep();
+      expect(await leftovers()).toEqual([]);
+    });
+  });
+
+  describe('in memory', () => {
+    beforeEach(buildInMemory);
 
     test.each<[string, () => Promise<unknown>]>([
       ['destroyed', () => world.stores.destroy(at('a'), DISPOSABLE.temporary)],
-      ['removed by hand', () => rm(at('a'), { recursive: true })],
       [
         'cleared',
         async () => {
@@ -781,276 +785,164 @@ describe('shared files', () => {
           await store.close();
         },
       ],
-    ])(
-      'the values of a store that is %s leave the disk, and a set-aside neighbour keeps its own',
-      async (_how, remove) => {
-        await write();
-        await restart();
-        await sweep(world);
-        await world.stores.rename(at('b'), at('b.aside'));
-        await remove();
-        await sweep(world);
-        expect([await holding('a'), await sharedFiles(), world.failures]).toEqual([[], [], []]);
-        expect(await read('b.aside')).toEqual(expected('b'));
-      },
-    );
-
-    test('disabling them moves the values to their stores, also to one behind a symbolic link', async () => {
-      await write();
-      await restart(LIMITS);
-      await rename(at('b'), join(root, 'elsewhere'));
-      await symlink(join(root, 'elsewhere'), at('b'));
-      const store = await world.stores.open(at('a'));
-      expect(await contentOf(store)).toEqual(expected('a'));
-      await sweep(world);
-      expect(await sharedFiles()).toEqual([]);
-      expect([await contentOf(store), await read('b')]).toEqual([expected('a'), expected('b')]);
-      await store.close();
+    ])('the values of a store that is %s need no further permit', async (_how, remove) => {
+      await start(false);
+      await remove();
+      await sweep();
+      expect([await leftovers(), world.failures, await read('b')]).toEqual([[], [], expected('b')]);
     });
 
-    test('a copy in another directory is complete without them, and is not copied twice', async () => {
-      await write();
-      const to = join(root, 'other', 'a');
-      expect(await world.stores.copy(at('a'), to)).toBeGreaterThan(16 * 3000);
-      expect(await world.stores.copy(at('a'), to)).toBeLessThan(3000);
-      expect((await readdir(to)).filter((name) => name.endsWith('.extents'))).toEqual([]);
-      const copy = await withValueFiles(levelStoreFactory).open(to);
-      expect(await contentOf(copy)).toEqual(expected('a'));
-      await copy.close();
-    });
-
-    test('a flipped bit in an extent is corrected, and other damage costs one value', async () => {
-      await write();
-      const name = (await readdir(at('a'))).find((each) => each.endsWith('.extents'));
-      await change(at(`a/${name}`), (bytes) => bytes.fill(7, 24, 34).writeUInt8(bytes.readUInt8(15) ^ 4, 15));
-      expect(await read('a')).toEqual(expected('a').with(1, `1=${'\0'.repeat(3000)}`));
-    });
-
-    test('a start reports a missing file once, but not a dissolved one', async () => {
-      await stop();
-      await start({ ...limits, maxBytes: 200_000 });
-      await write();
-      await restart();
-      const [lost = ''] = await sharedFiles();
-      await rm(lost);
-      await sweep(world);
-      expect(world.failures).toEqual([lost]);
-
-      await world.stores.destroy(at('a'), DISPOSABLE.temporary);
-      await sweep(world);
-      const store = await world.stores.open(at('b'));
-      await store.sync();
-      await store.write([putOf('b', 20)], SYNCED);
-      await store.close();
-      await restart();
-      await sweep(world);
-      expect(world.failures).toEqual([lost]);
-    });
-
-    test('a start reports a missing file whose first value the flush has written instead of a short hole', async () => {
-      const store = await world.stores.open(at('c'));
-      await store.sync();
-      const puts = [3, 4, 5, 6, 7, 8, 9].map((key) => putOf('c', key));
-      await store.write(puts, SYNCED);
-      await store.close();
-      await restart();
-      await write();
-      await restart();
-      const [lost = ''] = await sharedFiles();
-      await rm(lost);
-      await sweep(world);
-      expect(world.failures).toEqual([lost]);
-      expect(await holding('c')).toHaveLength(1);
-    });
-
-    test('a replay corrects a flipped bit in a value', async () => {
-      await change(await writeAndKill(), (bytes) => bytes.writeUInt8(bytes.readUInt8(7000) ^ 1, 7000));
-      expect((await start()).report).toMatchObject({ ...UNDAMAGED, correctedBits: 1 });
-      expect([await read('a'), await read('b')]).toEqual([expected('a'), expected('b')]);
-    });
-
-    test('a replay reports only the store whose value is damaged, and keeps a copy of the file', async () => {
-      await change(await writeAndKill(), (bytes) => bytes.fill(0, 10, 100));
-      const setAside = expect.arrayContaining([expect.stringContaining('.shared.whole')]);
-      expect((await start()).report).toMatchObject({ suspects: [], interrupted: ['a'], setAside });
-      expect([await read('a'), await read('b')]).toEqual([expected('a').slice(1), expected('b')]);
-    });
-
-    test('a replay reports the stores of a missing file', async () => {
-      await rm(await writeAndKill());
-      expect((await start()).report).toMatchObject({ interrupted: ['a', 'b'], isUnattributed: false });
-    });
-  });
-
-  describe('dissolving', () => {
-    let memory: MemoryStoreFactory;
-    /** Runs a process that writes one shared file, and returns its name. */
-    async function writeTo(name: string): Promise<string> {
-      const world = await begin(withValueFiles(memory), '/d', limits);
-      const store = await world.stores.open(`/d/${name}`);
-      await store.sync();
-      await store.write([put(0, valueOf(name, 0))], SYNCED);
-      await store.close();
-      await world.stores.close();
-      await world.lock.close();
-      return (await filledIn(memory)).sort().at(-1) ?? '';
-    }
-    const startDissolving = () => begin(withValueFiles(memory), '/d', LIMITS);
-    const { fill } = SparseValueFiles.prototype as { fill: SparseValueFiles['fill'] };
-    const beforeFill = (action: (ids: ReadonlySet<number>) => Promise<unknown>) =>
-      jest.spyOn(SparseValueFiles.prototype, 'fill').mockImplementation(async function (
-        this: SparseValueFiles,
-        name,
-        ids,
-      ) {
-        await action(ids);
-        return fill.call(this, name, ids);
+    test('on a full disk, each step frees as much as it has written', async () => {
+      await start();
+      limitSpace(0);
+      let [usedBytes, maxUsedBytes] = [0, 0];
+      const { put: write, truncate: cut } = MemoryFile.prototype as Pick<MemoryFile, 'put' | 'truncate'>;
+      jest.spyOn(MemoryFile.prototype, 'put').mockImplementation(function (this: MemoryFile, bytes, position) {
+        maxUsedBytes = Math.max(maxUsedBytes, (usedBytes += bytes.length));
+        write.call(this, bytes, position);
       });
+      jest.spyOn(MemoryFile.prototype, 'truncate').mockImplementation(function (this: MemoryFile, size) {
+        usedBytes -= this.content.length - size;
+        cut.call(this, size);
+      });
+      await sweep();
+      expect(await leftovers()).toEqual([]);
+      expect(maxUsedBytes).toBe(64 * 1024);
+    });
 
-    beforeEach(() => void (memory = new MemoryStoreFactory()));
-    afterEach(() => void jest.restoreAllMocks());
+    test.each(['no-space', 'io'] as const)('a write that fails (%s) loses nothing, and is retried', async (kind) => {
+      await start();
+      const failing = jest.spyOn(MemoryFile.prototype, 'put').mockImplementation(() => {
+        throw new StoreError(kind, 'failed', '/d');
+      });
+      await sweep();
+      expect(world.failures).toContain('shared');
+      failing.mockRestore();
+      expect(await read('a')).toEqual(expected('a'));
+      await sweep();
+      expect([await leftovers(), await read('b')]).toEqual([[], expected('b')]);
+    });
 
-    test('ids keep increasing after all files are dissolved, because extents still name the old ones', async () => {
-      const names: string[] = [];
-      for (const name of 'abcdefghij') {
-        names.push(await writeTo(name));
-        const world = await startDissolving();
-        await sweep(world);
-        await world.stores.close();
-        await world.lock.close();
-        expect([await filledIn(memory), (await memory.valueFiles('/d/shared').list()).length]).toEqual([[], 1]);
+    test('a store that cannot be listed keeps its values, and does not retain the others', async () => {
+      await start();
+      const valueFiles = disk.valueFiles.bind(disk);
+      const failing = jest.spyOn(disk, 'valueFiles').mockImplementation((location) => {
+        const list = () => Promise.reject(new StoreError('io', 'EACCES', location));
+        return location === at('b') ? Object.assign(valueFiles(location), { list }) : valueFiles(location);
+      });
+      await sweep();
+      expect([...new Set((await sharedText()).match(/<.>/g))]).toEqual(['<b>']);
+      failing.mockRestore();
+      await sweep();
+      expect([await leftovers(), await read('b')]).toEqual([[], expected('b')]);
+    });
+
+    test.each<[string, (content: Buffer) => Buffer | undefined, string]>([
+      ['missing', () => undefined, 'abc'],
+      ['truncated', (content) => content.subarray(0, -100), 'c'],
+    ])('a file that is %s is reported for its stores, and can be restored (SF3)', async (_how, damage, stores) => {
+      const content = await readFileOf(shared(), sharedName(0));
+      const damaged = damage(content);
+      await (damaged === undefined ? shared().remove(sharedName(0)) : writeFileOf(shared(), sharedName(0), damaged));
+      await start();
+      await sweep();
+      expect(world.failures).toEqual([...stores].map((name) => `lost ${at(name)}`));
+      await writeFileOf(shared(), sharedName(0), content);
+      await restart();
+      await sweep();
+      expect([await leftovers(), world.failures, await read('c')]).toEqual([[], [], expected('c')]);
+    });
+
+    test('a flipped bit in an extent is corrected, and other damage costs one value and is reported', async () => {
+      const files = disk.valueFiles(at('a'));
+      const name = (await files.list()).find((each) => each.endsWith('.extents')) ?? '';
+      const bytes = await readFileOf(files, name);
+      bytes.fill(7, 24, 34).writeUInt8(bytes.readUInt8(15) ^ 4, 15);
+      await writeFileOf(files, name, bytes);
+      await start();
+      await sweep();
+      expect(world.failures).toEqual([`lost ${at('a')}`]);
+      expect(await read('a')).toEqual(expected('a').with(1, `1=${'\0'.repeat(8999)}${valueOf('a', 1).at(-1)}`));
+    });
+
+    test('a store that is renamed during a sweep keeps its values', async () => {
+      for (let turns = 0; turns < 900; turns += 9) {
+        await buildInMemory();
+        await start();
+        const sweeping = sweep();
+        for (let turn = 0; turn < turns; turn++) await Promise.resolve();
+        await Promise.all([world.stores.rename(at('c'), at('0')), sweeping]);
+        await sweep();
+        expect([await leftovers(), world.failures, await read('0')]).toEqual([[], [], expected('c')]);
       }
-      expect(names).toEqual([...new Set(names)].sort());
     });
 
-    test('the ids of one process are consecutive, so that a busy broker does not exhaust them', async () => {
-      const { shared } = (await startDissolving()).stores;
-      const { id } = await shared.create();
-      expect((await shared.create()).id).toBe(id + 1);
-    });
-
-    test('it finishes, and writes each value once, while other stores are renamed all the time', async () => {
-      await writeTo('a');
-      const world = await startDissolving();
-      let renamed = 0;
-      const filling = beforeFill(async () => {
-        const location = `/d/temporary${renamed++}`;
-        await (await world.stores.open(location)).close();
-        await world.stores.rename(location, `${location}.deleted`);
-      });
-      await sweep(world);
-      expect([await filledIn(memory), filling.mock.calls.length]).toEqual([[], 1]);
-    });
-
-    test('an unreadable file does not retain the others, and is retried less and less often', async () => {
-      const unreadable = await writeTo('a');
-      await writeTo('b');
-      const world = await startDissolving();
-      beforeFill(async (ids) => {
-        if (ids.has(sharedIdOf(unreadable) ?? 0)) throw new Error('EIO');
-      });
-      for (let round = 0; round < 5; round++) await sweep(world);
-      expect([await filledIn(memory), world.failures.length]).toEqual([[unreadable], 4]);
-    });
-
-    test('a lack of free space is reported, and the work continues once there is space', async () => {
-      const name = await writeTo('a');
-      const world = await startDissolving();
-      const space = jest.spyOn(memory as Disk, 'diskNow').mockReturnValue({ totalBytes: 1e6, usableBytes: 1000 });
-      await world.stores.shared.maintain();
-      expect([await filledIn(memory), world.failures]).toEqual([[name], ['journal']]);
-      space.mockRestore();
-      await world.stores.shared.maintain();
-      expect(await filledIn(memory)).toEqual([]);
-    });
-
-    test('a value file that is removed while its extents are first read does not count as needing them', async () => {
-      await writeTo('a');
-      const world = await begin(withValueFiles(memory), '/d', limits);
-      const { extentsOf } = SparseValueFiles.prototype as { extentsOf: SparseValueFiles['extentsOf'] };
-      jest.spyOn(SparseValueFiles.prototype, 'extentsOf').mockImplementationOnce(async function (
-        this: SparseValueFiles,
-        name,
-      ) {
-        const extents = await extentsOf.call(this, name);
-        await this.remove(name);
-        return extents;
-      });
-      await sweep(world);
-      expect(await filledIn(memory)).toEqual([]);
-    });
-  });
-
-  test('a store that is renamed during a sweep keeps its values', async () => {
-    for (let turns = 0; turns < 300; turns += 3) {
-      const memory = new MemoryStoreFactory();
-      let world = await begin(withValueFiles(memory), '/d', limits);
-      const store = await world.stores.open('/d/a');
-      await store.sync();
-      await store.write([put(0, valueOf('a', 0))], SYNCED);
-      await store.close();
-      await world.stores.close();
-      await world.lock.close();
-      world = await begin(withValueFiles(memory), '/d', LIMITS);
-      const sweeping = sweep(world);
-      for (let turn = 0; turn < turns; turn++) await Promise.resolve();
-      await Promise.all([world.stores.rename('/d/a', '/d/b'), sweeping]);
-      await sweep(world);
-      expect(await filledIn(memory)).toEqual([]);
-      expect(await contentOf(await world.stores.open('/d/b'))).toEqual(expected('a', 1));
-    }
-  });
-
-  test.each([true, false])('a power cut at any write or sync loses nothing (closed databases: %s)', async (evicts) => {
-    const options = { ...LIMITS, maxBytes: 60_000, sharing: { ...SHARING, minFileBytes: Infinity } };
-    for (let cutAt = 1, isCut = true; isCut; cutAt++) {
-      const memory = new MemoryStoreFactory();
-      let world = await begin(withValueFiles(memory), '/d', options);
-      let [calls, acknowledged] = [0, 0];
-      const spies = (['put', 'sync'] as const).map((method) => {
-        const real = MemoryFile.prototype[method] as (...args: unknown[]) => void;
-        return jest.spyOn(MemoryFile.prototype, method).mockImplementation(function (
-          this: MemoryFile,
-          ...args: unknown[]
-        ) {
-          if (++calls !== cutAt) return real.apply(this, args);
-          memory.crash(new SeededRandom(cutAt), { holes: true });
-          // The process is dead, so it must not open a database again.
-          for (const name of ['open', 'reserve'] as const)
-            spies.push(jest.spyOn(memory, name).mockRejectedValue(new Error('off')));
-          throw new Error('off');
-        }) as jest.SpyInstance;
-      });
-      const stores = await Promise.all(['a', 'b'].map((name) => world.stores.open(`/d/${name}`)));
-      const work = async () => {
-        for (const store of stores) await store.sync();
-        for (; acknowledged < 8; acknowledged++) {
-          const key = acknowledged;
-          await Promise.all(
-            stores.map((store, index) => store.write([put(key, valueOf('ab'[index] ?? '', key))], SYNCED)),
-          );
-          if (evicts && key % 4 === 0) await world.evict('/d/a');
-          if (key % 2 === 1) await world.stores.maintain();
+    test.each([true, false])('a power cut at any step loses nothing (a store is absent: %s)', async (isAbsent) => {
+      for (let cutAt = 1, isCut = true; isCut; cutAt++) {
+        await buildInMemory();
+        if (isAbsent) await disk.rename(at('b'), '/away');
+        await start(!isAbsent);
+        limitSpace(0);
+        let calls = 0;
+        for (const method of ['put', 'sync', 'truncate'] as const) {
+          const real = MemoryFile.prototype[method] as (...args: unknown[]) => void;
+          jest.spyOn(MemoryFile.prototype, method).mockImplementation(function (this: MemoryFile, ...args: unknown[]) {
+            if (++calls !== cutAt) return real.apply(this, args);
+            memory.crash(new SeededRandom(cutAt), { holes: true });
+            throw new Error('off');
+          });
         }
-        await sweep(world);
-      };
-      await work().catch((error: unknown) => expect([error, calls >= cutAt]).toEqual([error, true]));
-      await new Promise(setImmediate);
-      isCut = calls >= cutAt;
-      for (const spy of spies) spy.mockRestore();
-      if (!isCut) expect(cutAt).toBeGreaterThan(50);
-      memory.crash();
-      world = await begin(withValueFiles(memory), '/d', options);
-      expect(world.report).toMatchObject(UNDAMAGED);
-      for (const name of ['a', 'b']) {
-        const store = await world.stores.open(`/d/${name}`);
-        const found = await contentOf(store);
-        expect(found).toEqual(expected(name, Math.max(acknowledged, found.length)));
-        await store.close();
-        await sweep(world);
-        expect(await contentOf(await world.stores.open(`/d/${name}`))).toEqual(found);
+        await world.stores.shared.maintain();
+        jest.restoreAllMocks();
+        isCut = calls >= cutAt;
+        if (!isCut) expect(cutAt).toBeGreaterThan(50);
+        memory.crash();
+        if (isAbsent) await disk.rename('/away', at('b'));
+        await start();
+        for (const name of 'abc') expect(await read(name)).toEqual(expected(name));
+        await sweep();
+        expect([await leftovers(), world.failures]).toEqual([[], []]);
+        for (const name of 'abc') expect(await read(name)).toEqual(expected(name));
       }
-    }
+    });
+
+    describe('with a journal that refers to them', () => {
+      const late = (name: string) => Buffer.from(valueOf(name, COUNT));
+      const withLate = (name: string) => [...expected(name), `${COUNT}=${late(name).toString()}`];
+
+      async function crashWith(edit: (values: Buffer) => Buffer | undefined): Promise<void> {
+        const records = ['a', 'b'].map((store, sequence) =>
+          sharedRecord({ sequence, store, key: keyOf(COUNT), value: late(store) }, { index: 2, at: sequence * 9000 }),
+        );
+        await (await disk.journalFiles(directory).create('0000000001')).append(writeLog(records));
+        const values = edit(Buffer.concat([late('a'), late('b')]));
+        if (values !== undefined) await writeFileOf(shared(), sharedName(2), values);
+        await start();
+      }
+
+      test('its file stays until the replay has finished (SF1), which corrects a flipped bit', async () => {
+        await crashWith((values) => values.fill(values.readUInt8(7000) ^ 1, 7000, 7001));
+        expect(world.report).toMatchObject({ ...UNDAMAGED, correctedBits: 1 });
+        await sweep();
+        expect(await leftovers()).toEqual([sharedName(2)]);
+        memory.crash();
+        await start();
+        await world.stores.maintain();
+        await sweep();
+        expect([await leftovers(), await read('a'), await read('b')]).toEqual([[], withLate('a'), withLate('b')]);
+      });
+
+      test('a replay reports only the store whose value is damaged', async () => {
+        await crashWith((values) => values.fill(0, 10, 100));
+        expect(world.report).toMatchObject({ suspects: ['a'], interrupted: [] });
+        expect([await read('a'), await read('b')]).toEqual([expected('a'), withLate('b')]);
+      });
+
+      test('a replay reports the stores of a missing file', async () => {
+        await crashWith(() => undefined);
+        expect(world.report).toMatchObject({ suspects: ['a', 'b'] });
+      });
+    });
   });
 });
 

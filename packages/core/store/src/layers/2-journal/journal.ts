@@ -6,8 +6,7 @@
  * Invariants:
  *   J1  a write begins only after the previous one is synced;
  *   J2  sequences increase across all files;
- *   J3  files are removed oldest first, so a settled record outlives the puts that it cancels;
- *   J4  a value in a shared file (shared-writer.ts) is synced before the record that refers to it is written.
+ *   J3  files are removed oldest first, so a settled record outlives the puts that it cancels.
  */
 import { assert, deferred, toError } from '@barnabas/common';
 import type { Deferred } from '@barnabas/common';
@@ -17,9 +16,7 @@ import { frameRecord, maxFramedBytes } from '../../files/write-ahead-log.js';
 import type { FoundFile, JournalContent } from './journal-content.js';
 import type { JournalLedger } from './journal-ledger.js';
 import { encodedBytes, encodeJournalRecord } from './journal-records.js';
-import type { NewPuts, NewRecord, Put } from './journal-records.js';
-import { SharedWriter } from './shared-writer.js';
-import type { Sharing } from './shared-writer.js';
+import type { NewRecord, Put } from './journal-records.js';
 
 /** A put counts as at least this many bytes. That bounds the number of puts, and with it the memory of a replay. */
 export const MIN_PUT_WEIGHT = 512;
@@ -36,6 +33,8 @@ export interface JournalEvents {
   /** A write of this size, with puts in it, is synced. */
   readonly onWritten: (weight: number) => void;
   readonly onFileEnded: () => void;
+  /** The file that referred to this shared file is durably removed. */
+  readonly onUnpinned: (sharedFile: number) => void;
   /** A write failed. Its records are rejected, and the next write begins a new file. */
   readonly onWriteFailed: (error: unknown) => void;
 }
@@ -55,7 +54,6 @@ interface CurrentFile {
   readonly name: string;
   readonly file: JournalFile;
   readonly stores: Set<string>;
-  readonly shared: SharedWriter;
   position: number;
   weight: number;
   lastSequence: number;
@@ -65,8 +63,6 @@ interface CurrentFile {
 interface Group {
   readonly records: NewRecord[];
   readonly stores: string[];
-  /** The records whose values may go to the shared file. */
-  readonly shareable: NewPuts[];
   readonly done: Deferred<void>;
   /** Resolves when the ledger covers the puts too. Set by the first put. */
   covered: Deferred<void> | undefined;
@@ -96,7 +92,6 @@ export class Journal {
     /** The size at which a file ends. */
     private readonly fileBytes: () => number,
     private readonly events: JournalEvents,
-    private readonly sharing: Sharing,
   ) {
     this.#files = files;
     this.#ledger = ledger;
@@ -138,19 +133,10 @@ export class Journal {
     return this.#enqueue({ kind: 'begin', stamp: this.#stamp }, 0).done.promise;
   }
 
-  /**
-   * Resolves when the puts are synced; they must not change until then. Puts are written in the order of the calls. If
-   * their values may go to a shared file, `onShareable` gets the record, whose references are final by then.
-   */
-  put(store: StoreName, puts: readonly Put[], onShareable?: (record: NewPuts) => void): Promise<void> {
+  /** Resolves when the puts are synced; they must not change until then. Puts are written in the order of the calls. */
+  put(store: StoreName, puts: readonly Put[]): Promise<void> {
     const sequence = this.#nextSequence++;
-    const record: NewPuts = { kind: 'puts', sequence, store: store.bytes, puts };
-    const group = this.#enqueue(record, puts.length * MIN_PUT_WEIGHT);
-    const { minValueBytes, isAllowed } = this.sharing;
-    if (onShareable !== undefined && puts.some(({ value }) => value.length >= minValueBytes) && isAllowed()) {
-      group.shareable.push(record);
-      onShareable(record);
-    }
+    const group = this.#enqueue({ kind: 'puts', sequence, store: store.bytes, puts }, puts.length * MIN_PUT_WEIGHT);
     group.stores.push(store.text);
     group.lastSequence = sequence;
     if (this.#isClosed) return group.done.promise;
@@ -176,7 +162,7 @@ export class Journal {
     assert(oldest !== undefined, 'the current journal file must not be removed');
     await this.#ledger.forget(oldest.name);
     await this.#files.remove(oldest.name);
-    if (oldest.sharedFile !== undefined) this.sharing.files.release(oldest.sharedFile);
+    if (oldest.sharedFile !== undefined) this.events.onUnpinned(oldest.sharedFile);
     this.#ended.shift();
     this.#bytes -= oldest.bytes;
   }
@@ -225,7 +211,6 @@ export class Journal {
       current.weight += group.weight;
       // Every file starts with the stamp, because the files before it will be removed.
       if (current.position === 0) await this.#write(current, [{ kind: 'begin', stamp: this.#stamp }]);
-      if (group.shareable.length > 0) await current.shared.write(group.shareable);
       await this.#write(current, group.records);
       // The next write must not wait for the ledger: reopening its store writes a new stamp to the journal.
       const listed = this.#ledger.synced(current.name, current.position, group.stores)?.then(
@@ -255,8 +240,7 @@ export class Journal {
     const name = String(this.#nextFile++).padStart(10, '0');
     const file = await this.#files.create(name);
     this.#ledger.created(name);
-    const shared = new SharedWriter(this.sharing);
-    this.#current = { name, file, shared, stores: new Set<string>(), position: 0, weight: 0, lastSequence: -1 };
+    this.#current = { name, file, stores: new Set<string>(), position: 0, weight: 0, lastSequence: -1 };
     return this.#current;
   }
 
@@ -279,12 +263,10 @@ export class Journal {
     const current = this.#current;
     if (current === undefined) return;
     this.#current = undefined;
-    const { name, file, shared, weight, lastSequence, stores } = current;
-    const sharedClosed = shared.id === undefined ? undefined : shared.close().catch(this.events.onWriteFailed);
+    const { name, file, weight, lastSequence, stores } = current;
     if (writesEnd) await this.#write(current, [{ kind: 'end' }]).catch(this.events.onWriteFailed);
     await file.close().catch(this.events.onWriteFailed);
-    await sharedClosed;
-    this.#ended.push({ name, bytes: weight, lastSequence, stores, sharedFile: shared.id });
+    this.#ended.push({ name, bytes: weight, lastSequence, stores });
     if (!this.#isClosed) this.events.onFileEnded();
   }
 }
@@ -294,7 +276,6 @@ function newGroup(): Group {
   return {
     records: [],
     stores: [],
-    shareable: [],
     done,
     covered: undefined,
     weight: 0,

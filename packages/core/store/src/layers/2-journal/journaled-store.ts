@@ -281,7 +281,6 @@ export class JournaledStore implements KeyValueStore {
     if (this.pending.length === 0) return;
     await this.backlog.settle(async () => {
       let left = this.pending.length;
-      if (this.backlog.placing !== undefined) await this.backlog.placing;
       while (left > 0) {
         const { puts, beginsStretch } = this.pending.slice(0, left, SLICE_BYTES);
         await this.#appendSynced(puts, beginsStretch, MAX_CLOSED_FLUSH_BYTES);

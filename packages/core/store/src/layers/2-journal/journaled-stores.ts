@@ -19,9 +19,9 @@ import type { JournalEvents, JournalParts } from './journal.js';
 import { JournaledStore } from './journaled-store.js';
 import type { JournaledStoreParts, NewSeal, Seal } from './journaled-store.js';
 import { ChunkPool } from './pending-puts.js';
-import type { SharingOptions } from './shared-writer.js';
 import { StoreLayer } from '../store-layer.js';
 import { SharedFiles } from '../3-value-files/shared-files.js';
+import type { SharedFilesOwner } from '../3-value-files/shared-files.js';
 import type { ValueFileStores } from '../3-value-files/value-file-stores.js';
 import { DatabasePool } from './database-pool.js';
 import type { DatabasePoolOptions } from './database-pool.js';
@@ -35,8 +35,6 @@ export interface JournalOptions {
   readonly maxPutBytes: number;
   /** Larger appends go to the journal while at least this many stores receive such appends. */
   readonly minAppends: number;
-  /** Without it, no values go to shared files, and existing ones are dissolved. */
-  readonly sharing?: SharingOptions | undefined;
 }
 
 export interface JournalEnvironment {
@@ -47,16 +45,13 @@ export interface JournalEnvironment {
   readonly isAllowed: () => boolean;
   /** False while the cluster may be rolled back to a release that needs a database in every store. */
   readonly maySeal: () => boolean;
-  /** False while the cluster may be rolled back to a release that cannot read shared files, which is the default. */
-  readonly mayShare?: (() => boolean) | undefined;
-  /** A shared file could not be dissolved or removed, so its space is not freed. Defaults to `onJournalFailed`. */
-  readonly onCleanupFailed?: (error: unknown) => void;
-  /** See SharedFilesOptions.onLost. */
-  readonly onSharedFileLost?: (path: string) => void;
+  readonly sharedFiles: Omit<SharedFilesOwner, 'onChanged'>;
   /** The files of this database may have changed, so its last seal is outdated. */
   readonly onChanged: (location: string) => void;
   /** Lets the owner resume and flush a closed store whose puts would otherwise be replayed. Must not reject. */
   readonly beforeReplay: (location: string) => Promise<void>;
+  /** Rejects if the journal must keep the puts of a closed store, because a replay would create the store anew. */
+  readonly checkReplay?: (location: string) => Promise<void>;
   readonly memory: MemoryBudget;
   /** Pending puts could not be written to this database. The journal keeps them. */
   readonly onFlushFailed: (location: string, error: unknown) => void;
@@ -65,7 +60,6 @@ export interface JournalEnvironment {
 }
 
 const FILES = 8;
-const NO_SHARING: SharingOptions = { minValueBytes: Infinity, minWriteBytes: Infinity, minFileBytes: Infinity };
 /** The shares of the journal's size: written between two flushes of a database, and filled before flushes are forced. */
 const [FLUSH_INTERVAL_SHARE, FORCED_FLUSH_SHARE] = [1 / 2, 3 / 4];
 /** The share that the puts of failing databases may take when they are copied forward. */
@@ -112,11 +106,9 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
     super(factory);
     this.#ledger = found.ledger;
     this.#memory = new ShrinkableMemory(environment.memory, 'journal', (bytes) => this.#shrink(bytes));
-    const { sharing = NO_SHARING } = options;
-    const { onChanged, mayShare = () => false, onCleanupFailed: onFailed = environment.onJournalFailed } = environment;
-    const { onSharedFileLost: onLost = () => undefined } = environment;
+    const { sharedFiles, onChanged } = environment;
     const pinned = found.content.files.flatMap(({ sharedFile }) => sharedFile ?? []);
-    this.shared = new SharedFiles(factory.sparse, directory, pinned, { ...sharing, onChanged, onFailed, onLost });
+    this.shared = new SharedFiles(factory.sparse, directory, pinned, { ...sharedFiles, onChanged });
     const events: JournalEvents = {
       onWritten: (weight) => {
         // A nearly empty journal needs no flushes, least of all just after a start.
@@ -130,10 +122,11 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
         this.#maintenanceRunsOfFile = 0;
         void this.#release();
       },
+      onUnpinned: (id) => this.shared.unpin(id),
       onWriteFailed: environment.onJournalFailed,
     };
     const fileBytes = (): number => Math.ceil(this.#maxBytes / FILES);
-    this.journal = new Journal(found, fileBytes, events, { ...sharing, files: this.shared, isAllowed: mayShare });
+    this.journal = new Journal(found, fileBytes, events);
     this.#policy = new JournalPolicy(options);
     const open = (location: string, openOptions?: OpenOptions): Promise<KeyValueStore> => {
       const database = this.#databaseAt(location);
@@ -375,6 +368,7 @@ export class JournaledStores extends StoreLayer<ValueFileStores> {
   async #flush(database: JournaledStore): Promise<void> {
     try {
       const isRecovered = database.needsReplay && database.failure === undefined && !this.#open.has(database);
+      if (isRecovered) await this.environment.checkReplay?.(database.location);
       if (isRecovered && !this.#failing.has(database)) await this.environment.beforeReplay(database.location);
       await database.enqueue(() => this.#flushNow(database));
       this.#failing.delete(database);

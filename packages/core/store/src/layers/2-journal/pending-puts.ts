@@ -5,7 +5,7 @@
  * buffers instead would move them to V8's old generation, and cause a full garbage collection every 64 MiB.
  */
 import type { ShrinkableMemory } from '@barnabas/common';
-import type { Entry, KeyRange, ReadOptions, SharedPlace } from '../../api/key-value-store.js';
+import type { Entry, KeyRange, ReadOptions } from '../../api/key-value-store.js';
 import type { Put } from './journal-records.js';
 
 const CHUNK_BYTES = 256 * 1024;
@@ -79,15 +79,9 @@ export interface PutSlice {
   readonly beginsStretch: boolean;
 }
 
-/** Gets the place of a value in a shared file, once the journal has synced it there. */
-export interface PlaceSlot {
-  place: SharedPlace | undefined;
-}
-
 export class PendingPuts {
   readonly #chunks: Chunk[] = [];
   readonly #positions: number[] = [];
-  readonly #slots: (PlaceSlot | undefined)[] = [];
   #bytes = 0;
 
   constructor(private readonly pool: ChunkPool) {}
@@ -121,20 +115,7 @@ export class PendingPuts {
     chunk.live++;
     this.#chunks.push(chunk);
     this.#positions.push(at);
-    this.#slots.push(undefined);
     this.#bytes += size;
-  }
-
-  /** Gives each of the last puts a slot. */
-  addSlots(count: number): readonly PlaceSlot[] {
-    const slots: PlaceSlot[] = [];
-    for (let index = this.length - count; index < this.length; index++)
-      slots.push((this.#slots[index] = { place: undefined }));
-    return slots;
-  }
-
-  forgetPlaces(): void {
-    this.#slots.fill(undefined);
   }
 
   /** At least one and at most `maxCount` puts from an index on. A piece ends at `maxBytes` and before a new stretch. */
@@ -149,11 +130,10 @@ export class PendingPuts {
       for (let byte = 0; byte < key.length; byte++) key[byte] = bytes[at + KEY_AT + byte] ?? 0;
       const valueAt = at + KEY_AT + key.length;
       const value = bytes.subarray(valueAt, valueAt + bytes.readUInt32LE(at + VALUE_LENGTH_AT));
-      const shared = this.#slots[index]?.place;
       if (this.#has(index, HAS_KNOWN)) {
         const known = { from: bytes.readUInt32LE(at + KNOWN_FROM_AT), crc32c: bytes.readUInt32LE(at + KNOWN_CRC_AT) };
-        puts.push({ type: 'put', key, value, known, shared });
-      } else puts.push({ type: 'put', key, value, shared });
+        puts.push({ type: 'put', key, value, known });
+      } else puts.push({ type: 'put', key, value });
       size += key.length + value.length;
     }
     return { puts, beginsStretch: this.#has(from, BEGINS_STRETCH) };
@@ -164,7 +144,6 @@ export class PendingPuts {
     if (count === this.length) this.#bytes = 0;
     else for (let index = 0; index < count; index++) this.#bytes -= this.#sizeOf(index);
     this.#positions.splice(0, count);
-    this.#slots.splice(0, count);
     for (const chunk of this.#chunks.splice(0, count)) this.pool.release(chunk);
   }
 

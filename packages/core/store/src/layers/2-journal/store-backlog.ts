@@ -4,7 +4,7 @@
  */
 import type { Entry, WriteOptions } from '../../api/key-value-store.js';
 import type { FoundPuts } from './journal-content.js';
-import type { NewPuts, Put } from './journal-records.js';
+import type { Put } from './journal-records.js';
 import { MIN_PUT_WEIGHT } from './journal.js';
 import type { Journal, StoreName } from './journal.js';
 import type { PendingPuts } from './pending-puts.js';
@@ -17,8 +17,6 @@ export class StoreBacklog {
   settledBelow = 0;
   /** The lowest key that a replay of the journal would write. */
   lowestKey: Buffer | undefined;
-  /** Set while the journal writes puts that may go to a shared file. A flush waits, or it would write them again. */
-  placing: Promise<void> | undefined;
   /** The sequence of its last puts in the journal, or -1. */
   #lastSequence = -1;
   /** The lowest recovered key that may be only in the page cache. */
@@ -54,23 +52,7 @@ export class StoreBacklog {
     if (this.pending.length === puts.length) this.onChanged();
     this.lowestKey ??= this.pending.firstKey;
     this.#lastSequence = this.journal.nextSequence;
-    let shareable: NewPuts | undefined;
-    const synced = this.journal.put(this.name, puts, (record) => (shareable = record));
-    if (shareable !== undefined) this.#place(shareable, synced);
-    return synced;
-  }
-
-  /** The record has the last pending puts. */
-  #place(record: NewPuts, synced: Promise<void>): void {
-    const slots = this.pending.addSlots(record.puts.length);
-    const end = (): void => {
-      if (this.placing === placing) this.placing = undefined;
-    };
-    const placing: Promise<void> = synced.then(() => {
-      slots.forEach((slot, index) => (slot.place = record.references?.[index]));
-      end();
-    }, end);
-    this.placing = placing;
+    return this.journal.put(this.name, puts);
   }
 
   /** Ensures that no replay writes the puts that were flushed (JS2). */
@@ -89,8 +71,6 @@ export class StoreBacklog {
   }
 
   async #journalAgain(firstIndex: number): Promise<void> {
-    // The files that have them now may be removed.
-    this.pending.forgetPlaces();
     const writes: Promise<void>[] = [];
     for (let from = firstIndex; from < this.pending.length; ) {
       const { puts } = this.pending.slice(from, this.pending.length - from, SLICE_BYTES);

@@ -11,7 +11,6 @@ import type { StoreOperation, ValueFiles } from '../../api/key-value-store.js';
 import { encodeWrite, fitsInFile } from '../../files/value-file-frames.js';
 import type { Put } from '../../files/value-file-frames.js';
 import { nameOf } from '../../files/value-file-names.js';
-import { sharedPlacesOf } from './sparse-value-files.js';
 
 /** Bounds the work of the next open, which reads the whole file. */
 const MAX_FILE_BYTES = 8 * 1024 * 1024;
@@ -62,7 +61,7 @@ export class ClosedAppends {
     const position = isNew ? 0 : target.end;
     const values = puts.map(({ value }) => value).filter(({ length }) => length > 0);
     const chunks = [encodeWrite(puts, position, position), ...values];
-    await files.writeOnce(name, chunks, position, isNew, sharedPlacesOf(puts));
+    await files.writeOnce(name, chunks, position, isNew);
     this.target = { name, end: chunks.reduce((end, { length }) => end + length, position) };
   }
 }

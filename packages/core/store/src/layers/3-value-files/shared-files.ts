@@ -1,76 +1,83 @@
 /**
- * The shared files of a log directory, `shared/<id>.shared`. Each holds the large values of one journal file, and
- * nothing else. The stores refer to them (sparse-value-files.ts) instead of writing the values again.
+ * Dissolves the shared files that release 0.4 has left in a log directory, `shared/<id>.shared`. Each holds large values
+ * of many stores, which refer to them by extents (sparse-value-files.ts). The file itself does not name those stores.
  *
- * Owns their removal. A file that no store needs is removed. A file with any unneeded bytes is dissolved: its other
- * values are written into their value files, and then it is removed. Deleted values thus leave the disk whatever their
- * neighbours are.
+ * A step writes the values at the end of a file into their stores, and truncates the file. So it needs very little free
+ * space, it can be repeated after a crash, and release 0.4 can read every state in between.
  *
  * Invariants:
- *   SF1  a file stays while a journal file refers to it, and gets no new extents afterwards;
- *   SF2  a file is removed only after every store in the directory, set aside or not, has synced its values from it;
- *   SF3  ids are not reused, because extents outlive the files that they name: the highest id always has a file.
+ *   SF1  a file is unchanged while a journal file refers to it;
+ *   SF2  a byte is cut off only if its store has synced it or deleted it, or the owner gives a permit for the bytes that
+ *        no store claims. Any other byte is first synced to `<id>.unclaimed`, because its store may only be absent;
+ *   SF3  an extents file is removed only once its value file is seen to have every value;
+ *   SF4  the file with the highest id is removed last, because release 0.4 continues from that id after a rollback.
  */
-import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
-import { firstNotBefore } from '@barnabas/common';
-import type { ValueFile, ValueFiles } from '../../api/key-value-store.js';
+import { DISPOSABLE, firstNotBefore, MiB } from '@barnabas/common';
+import type { Permit } from '@barnabas/common';
+import { StoreError } from '../../api/errors.js';
+import type { ValueFiles } from '../../api/key-value-store.js';
+import { decodeExtents, EXTENT_BYTES } from '../../files/extents.js';
 import type { Extent } from '../../files/extents.js';
-import { SHARED_DIRECTORY, sharedIdOf, sharedNameOf } from '../../files/value-file-names.js';
-import type { Holder, IdRange } from './extent-holders.js';
-import { SparseValueFiles, undefinedIfMissing, withFile } from './sparse-value-files.js';
+import { isZero } from '../../files/torn-writes.js';
+import { SHARED_DIRECTORY, sharedIdOf, sharedNameOf, unclaimedNameOf } from '../../files/value-file-names.js';
+import { COPY_BYTES, SparseValueFiles, undefinedIfMissing, withFile } from './sparse-value-files.js';
 import type { SparseContext } from './sparse-value-files.js';
 
-export interface SharedFilesOptions {
-  /** Smaller files are dissolved, which bounds the number of files. */
-  readonly minFileBytes: number;
+export interface SharedFilesOwner {
+  /** The permit for bytes that no store claims. Undefined unless every store that may have values is among `names`. */
+  readonly permitUnclaimed: (names: readonly string[]) => Promise<Permit | undefined>;
   /** The files of this store have changed. */
   readonly onChanged: (location: string) => void;
+  /** Values of this store are missing or unreadable. Called once for each location. */
+  readonly onLost: (location: string) => void;
+  /** The work is retried later. */
   readonly onFailed: (error: unknown) => void;
-  /** A file that a store needs is missing. Called once for each file. */
-  readonly onLost: (path: string) => void;
 }
 
-/** A file that is to be dissolved. */
-interface Dissolution {
-  readonly neededBytes: number;
-  readonly dueRun: number;
-  readonly failures: number;
+interface Source {
+  readonly id: number;
+  readonly name: string;
+  size: number;
 }
 
-/** Each process skips a random number of ids, up to this many, in case the newest files are lost. */
-const MAX_SKIPPED_IDS = 2 ** 24;
-/** A partly deleted file waits for this many calls of maintain(), because the rest is often deleted soon. */
-const GRACE_RUNS = 4;
-/** The wait doubles after each failure, up to this many calls, because a retry writes the values again. */
-const MAX_RETRY_RUNS = 120;
-/** The passes over the stores that have moved during the previous pass, after which the work starts again. */
-const MAX_PASSES = 16;
-/** The values that are written before files are removed, at most, and their share of the free space. */
-const [ROUND_BYTES, ROUND_SPACE_SHARE] = [256 * 1024 * 1024, 1 / 2];
-/**
- * An absent file counts as dissolved once this many bytes of its values are found in value files. One value proves
- * nothing, because a flush writes the values of short holes. Each value counts as at least `minBytes`.
- */
-const PROBE = { bytes: 128 * 1024, minBytes: 16 * 1024 };
+type Range = { readonly at: number; readonly length: number };
+
+/** The bytes of a file from `from` on, which a step cuts off, and the ranges of them that their stores have synced. */
+interface Cut {
+  readonly source: Source;
+  readonly from: number;
+  readonly filled: Range[];
+}
+
+/** The lowest and the highest id in the extents of a value file. */
+type IdRange = readonly [first: number, last: number];
+
+const STEP = { minBytes: 64 * 1024, maxBytes: 64 * MiB, freeSpaceShare: 1 / 4 };
+/** A call of maintain() gives up after this many failed steps. After any failure, this many calls do nothing. */
+const [MAX_FAILURES, PAUSE_RUNS] = [8, 5];
+/** No value begins with this many zeros. */
+const PROBE_BYTES = 64;
 
 export class SharedFiles {
-  readonly #location: string;
   readonly #files: ValueFiles;
-  /** The files that no journal file refers to. */
-  readonly #released = new Set<number>();
   readonly #pinned: Set<number>;
-  /** Released files whose needed bytes have yet to be counted: the new ones, and those that may have lost some. */
-  readonly #fresh = new Set<number>();
-  readonly #suspect = new Set<number>();
-  readonly #toDissolve = new Map<number, Dissolution>();
-  /** Files that extents name, but that do not exist, with the bytes probed so far. Infinity for a lost one. */
-  readonly #absent = new Map<number, number>();
-  #lastId = 0;
-  #highestStoredId = 0;
-  #marker: number | undefined;
-  #listing: Promise<void> | undefined;
-  #runs = 0;
+  /** By name, in the order of the work. Undefined until they are listed. */
+  #sources: Map<string, Source> | undefined;
+  #highestId = 0;
+  /** The files that have deleted values, which go first. Their ranges are kept only while there is no permit. */
+  readonly #released = new Map<number, Range[]>();
+  #permit: Permit | undefined;
+  /** The value files whose extents have been checked, by store and name. */
+  readonly #checked = new Map<string, Map<string, IdRange>>();
+  /** The stores that were reported, and their value files that lack values. A partly filled value can pass a later check. */
+  readonly #lost = new Map<string, Set<string>>();
+  #renames = 0;
+  /** Nothing is left but unclaimed bytes and files that the journal refers to. */
+  #isTidy = false;
+  /** The latest visit has left an extents file, because a store was being copied. */
+  #isPostponed = false;
+  #pauseRuns = 0;
   #sweeping: Promise<void> | undefined;
   #isClosed = false;
 
@@ -79,45 +86,38 @@ export class SharedFiles {
     private readonly context: SparseContext,
     private readonly directory: string,
     pinned: readonly number[],
-    private readonly options: SharedFilesOptions,
+    private readonly owner: SharedFilesOwner,
   ) {
-    this.#location = join(directory, SHARED_DIRECTORY);
-    this.#files = context.disk.valueFiles(this.#location);
+    this.#files = context.disk.valueFiles(join(directory, SHARED_DIRECTORY));
     this.#pinned = new Set(pinned);
-  }
-
-  /** The file stays until it is released. */
-  async create(): Promise<{ readonly id: number; readonly file: ValueFile }> {
-    await this.#list();
-    await this.context.disk.reserve(this.#location);
-    const id = ++this.#lastId;
-    this.#pinned.add(id);
-    try {
-      const file = await this.#files.create(sharedNameOf(id));
-      this.#highestStoredId = Math.max(this.#highestStoredId, id);
-      return { id, file };
-    } catch (error) {
-      this.release(id);
-      throw error;
-    }
+    context.listener = {
+      released: (extents) => {
+        this.#pauseRuns = 0;
+        for (const { file, at, length } of extents) {
+          const ranges = this.#released.get(file) ?? [];
+          this.#released.set(file, ranges);
+          if (this.#permit === undefined) ranges.push({ at, length });
+        }
+      },
+      renamed: (to) => {
+        this.#renames++;
+        this.#checked.delete(to);
+        this.#isTidy = false;
+      },
+    };
   }
 
   /** Call it once the journal file that refers to it is durably removed. */
-  release(id: number): void {
+  unpin(id: number): void {
     this.#pinned.delete(id);
-    this.#released.add(id);
-    this.#fresh.add(id);
+    this.#isTidy = false;
   }
 
   /** Call it every few seconds. It resolves when no work is due, which may take long, and never rejects. */
   maintain(): Promise<void> {
-    // Counting reads the extents of every busy store, so new files are counted together.
-    if (this.#runs++ % GRACE_RUNS === 0) {
-      for (const id of this.#fresh) this.#suspect.add(id);
-      this.#fresh.clear();
-    }
+    if (this.#pauseRuns-- > 0) return Promise.resolve();
     this.#sweeping ??= this.#sweep()
-      .catch(this.options.onFailed)
+      .catch(this.#fail)
       .finally(() => (this.#sweeping = undefined));
     return this.#sweeping;
   }
@@ -128,185 +128,202 @@ export class SharedFiles {
     await this.#sweeping;
   }
 
-  #list(): Promise<void> {
-    this.#listing ??= this.#files.list().then(
-      (names) => {
-        for (const id of names.flatMap((name) => sharedIdOf(name) ?? [])) {
-          this.#highestStoredId = Math.max(this.#highestStoredId, id);
-          if (this.#pinned.has(id)) continue;
-          this.#released.add(id);
-          this.#suspect.add(id);
-        }
-        this.#lastId = this.#highestStoredId + randomInt(MAX_SKIPPED_IDS);
-      },
-      (error: unknown) => {
-        this.#listing = undefined;
-        throw error;
-      },
-    );
-    return this.#listing;
-  }
+  readonly #fail = (error: unknown): void => {
+    this.#pauseRuns = PAUSE_RUNS;
+    if (!this.#isClosed) this.owner.onFailed(error);
+  };
 
   async #sweep(): Promise<void> {
-    await this.#list();
-    // Files that are released later are counted anyway.
-    if (this.#released.size === 0) this.context.holders.takeReleased();
-    while (this.#released.size > 0 && !this.#isClosed) {
-      await this.#findHolders();
-      if (!(await this.#count()) || !(await this.#dissolve())) return;
-    }
-  }
-
-  async #findHolders(): Promise<void> {
-    const names = await this.context.disk.list(this.directory, { includesLinks: true });
-    const stores = names.filter((name) => name !== SHARED_DIRECTORY && name !== 'lost+found');
-    await this.context.holders.update(
-      stores.map((name) => `${this.directory}/${name}`),
-      (location) => new SparseValueFiles(this.context, location).listSparse(),
-    );
-  }
-
-  /** Removes the suspect files that nobody needs, and schedules those that are partly needed. False if interrupted. */
-  async #count(): Promise<boolean> {
-    const ranges = this.context.holders.takeReleased();
-    const released = ranges.length === 0 ? [] : ascending(this.#released);
-    for (const range of ranges) for (const id of within(released, range)) this.#suspect.add(id);
-    const needed = new Map(ascending(this.#suspect).map((id) => [id, 0]));
-    if (needed.size === 0) return true;
-    const isComplete = await this.#visitHolders([...needed.keys()], async (files, holder) => {
-      const extents = await files.extentsOf(holder.name);
-      if (!holder.isRead) await this.#reportLost(files, holder, extents);
-      if (!this.context.holders.has(holder)) return;
-      this.context.holders.added(holder.location, holder.name, extents).isRead = true;
-      for (const { file, length } of extents) if (needed.has(file)) needed.set(file, (needed.get(file) ?? 0) + length);
-    });
-    if (!isComplete) return false;
-    for (const [id, neededBytes] of needed) {
-      if (this.#isClosed) return false;
-      if (neededBytes === 0) await this.#remove(id);
-      else await this.#schedule(id, neededBytes);
-      this.#suspect.delete(id);
-    }
-    return true;
-  }
-
-  /** An absent file was dissolved, or else is lost. */
-  async #reportLost(files: SparseValueFiles, { name }: Holder, extents: readonly Extent[]): Promise<void> {
-    for (const extent of extents) {
-      const { file, length } = extent;
-      const probedBytes = this.#absent.get(file) ?? 0;
-      if (this.#released.has(file) || this.#pinned.has(file) || probedBytes >= PROBE.bytes) continue;
-      const isLost = await files.isUnfilled(name, extent);
-      if (isLost) this.options.onLost(join(this.#location, sharedNameOf(file)));
-      this.#absent.set(file, isLost ? Infinity : probedBytes + Math.max(length, PROBE.minBytes));
-    }
-  }
-
-  async #schedule(id: number, neededBytes: number): Promise<void> {
-    const size = await withFile(this.#files, sharedNameOf(id), (file) => file.size()).catch(undefinedIfMissing);
-    if (size === undefined) {
-      this.options.onLost(join(this.#location, sharedNameOf(id)));
-      this.#absent.set(id, Infinity);
-      return this.#remove(id);
-    }
-    const isSmall = size < this.options.minFileBytes;
-    if (neededBytes >= size && !isSmall) return;
-    const { dueRun = this.#runs + (isSmall ? 0 : GRACE_RUNS), failures = 0 } = this.#toDissolve.get(id) ?? {};
-    this.#toDissolve.set(id, { neededBytes, dueRun, failures });
-  }
-
-  /** Tries to dissolve some of the files that are due. False if there are none, or if it was interrupted. */
-  async #dissolve(): Promise<boolean> {
-    const round = this.#nextRound();
-    if (round.size === 0) return false;
-    const ids = new Set(round.keys());
-    try {
-      const isComplete = await this.#visitHolders(ascending(ids), async (files, { location, name }) => {
-        if (await files.fill(name, ids)) this.options.onChanged(location);
+    const sources = (this.#sources ??= await this.#listSources());
+    const failed = new Set<Source>();
+    while (!this.#isClosed && failed.size < MAX_FAILURES) {
+      this.#permit = sources.size === 0 ? undefined : await this.#askPermit();
+      const due = [...sources.values()].filter(
+        (source) =>
+          !failed.has(source) &&
+          !this.#pinned.has(source.id) &&
+          (source.size > 0 || source.id !== this.#highestId) &&
+          (this.#permit !== undefined || !isUnclaimed(source)),
+      );
+      due.sort((a, b) => Number(this.#released.has(b.id)) - Number(this.#released.has(a.id)));
+      const [first] = due;
+      if (first === undefined) return this.#isTidy || failed.size > 0 ? undefined : this.#tidy(sources);
+      this.#isTidy = false;
+      // After a failure, files go one by one, so that a bad block does not retain the others.
+      await this.#step(sources, failed.size > 0 ? [first] : due).catch((error: unknown) => {
+        this.#fail(error);
+        failed.add(first);
+        if (sources.delete(first.name)) sources.set(first.name, first);
       });
-      if (!isComplete) return false;
-    } catch (error) {
-      this.options.onFailed(error);
-      for (const [id, { neededBytes, failures }] of round) {
-        const dueRun = this.#runs + Math.min(GRACE_RUNS * 2 ** failures, MAX_RETRY_RUNS);
-        // Other files go first next time.
-        this.#toDissolve.delete(id);
-        this.#toDissolve.set(id, { neededBytes, dueRun, failures: failures + 1 });
-      }
-      return true;
     }
-    for (const id of ascending(ids)) await this.#remove(id);
-    return true;
   }
 
-  /** A file whose round has failed is retried alone, so that one bad block does not retain the others. */
-  #nextRound(): ReadonlyMap<number, Dissolution> {
+  /** The newest first, because retention may delete the oldest values before their turn. */
+  async #listSources(): Promise<Map<string, Source>> {
+    const sources = new Map<string, Source>();
+    for (const name of (await this.#files.list()).toSorted().toReversed()) {
+      const id = sharedIdOf(name) ?? 0;
+      this.#highestId = Math.max(this.#highestId, id);
+      sources.set(name, { id, name, size: await withFile(this.#files, name, (file) => file.size()) });
+    }
+    return sources;
+  }
+
+  async #storeNames(): Promise<readonly string[]> {
+    const names = await this.context.disk.list(this.directory, { includesLinks: true });
+    return names.filter((name) => name !== SHARED_DIRECTORY && name !== 'lost+found');
+  }
+
+  async #askPermit(): Promise<Permit | undefined> {
+    return this.owner.permitUnclaimed(await this.#storeNames());
+  }
+
+  async #step(sources: Map<string, Source>, due: readonly Source[]): Promise<void> {
     const usableBytes = this.context.disk.diskNow(this.directory)?.usableBytes ?? Infinity;
-    const round = new Map<number, Dissolution>();
-    let [bytes, smallestBytes] = [0, Infinity];
-    for (const [id, file] of this.#toDissolve) {
-      if (file.dueRun > this.#runs || (file.failures > 0 && round.size > 0)) continue;
-      smallestBytes = Math.min(smallestBytes, file.neededBytes);
-      if (bytes + file.neededBytes > usableBytes * ROUND_SPACE_SHARE) continue;
-      round.set(id, file);
-      bytes += file.neededBytes;
-      if (bytes >= ROUND_BYTES || file.failures > 0) break;
+    let budget = Math.floor(Math.min(STEP.maxBytes, Math.max(STEP.minBytes, usableBytes * STEP.freeSpaceShare)));
+    const cuts = new Map<number, Cut>();
+    for (const source of due) {
+      if (budget <= 0 || cuts.has(source.id)) break;
+      cuts.set(source.id, { source, from: Math.max(0, source.size - budget), filled: [] });
+      budget -= source.size;
     }
-    if (round.size > 0 || smallestBytes === Infinity) return round;
-    throw new Error(
-      `Cannot dissolve the files in ${this.#location}: that needs ${smallestBytes / ROUND_SPACE_SHARE} bytes of free ` +
-        `space, but the disk has ${usableBytes}. Free some space, or enlarge the disk.`,
-    );
+    const ids = [...cuts.keys()].sort((a, b) => a - b);
+    const renames = this.#renames;
+    const errors = await this.#visit(async (files, name, [first, last]) => {
+      if ((ids[firstNotBefore(ids, (id) => id < first)] ?? Infinity) > last) return;
+      const extents = (await files.extentsOf(name)).flatMap((extent) => within(cuts.get(extent.file), extent));
+      if (extents.length === 0) return;
+      await files.fill(name, extents).finally(() => this.owner.onChanged(files.location));
+      for (const extent of extents) cuts.get(extent.file)?.filled.push(extent);
+    });
+    // A store that was renamed meanwhile may have been missed.
+    if (await this.context.changes.run(async () => this.#isClosed || renames !== this.#renames)) return;
+    // Every store must have been present both before and after the visit.
+    const permit = errors.length === 0 ? this.#permit && (await this.#askPermit()) : undefined;
+    for (const cut of cuts.values()) {
+      if (permit === undefined && isUnclaimed(cut.source)) continue;
+      await this.#cutOff(sources, cut, permit ?? (await this.#keepUnclaimed(sources, cut)));
+    }
+    if (errors.length > 0) throw errors[0];
   }
 
-  /** Visits every value file that may have extents in these files. False if one may have been missed (SF2). */
-  async #visitHolders(
-    ids: readonly number[],
-    visit: (files: SparseValueFiles, holder: Holder) => Promise<void>,
-  ): Promise<boolean> {
-    const { holders } = this.context;
-    // A holder that has moved is a new one. Further passes visit only those, so deleting topics cannot starve the work.
-    const visited = new Set<Holder>();
-    for (let pass = 0; pass < MAX_PASSES; pass++) {
-      const { version } = holders;
-      for (const holder of [...holders.all()]) {
-        if (this.#isClosed) return false;
-        if (visited.has(holder) || !holders.has(holder)) continue;
-        if (holder.isRead && within(ids, holder).length === 0) continue;
-        visited.add(holder);
-        await visit(new SparseValueFiles(this.context, holder.location), holder).catch((error: unknown) => {
-          undefinedIfMissing(error);
-          if (holders.has(holder)) holders.forget(holder.location);
+  /** Afterwards, every byte of the cut is deleted or has another copy. */
+  async #keepUnclaimed(sources: Map<string, Source>, { source, from, filled }: Cut): Promise<Permit> {
+    const known = [...filled, ...(this.#released.get(source.id) ?? []), { at: source.size, length: 0 }];
+    const gaps: Range[] = [];
+    let next = from;
+    for (const { at, length } of known.sort((a, b) => a.at - b.at)) {
+      const end = Math.min(at, source.size);
+      for (let start = next; start < end; start += COPY_BYTES)
+        gaps.push({ at: start, length: Math.min(COPY_BYTES, end - start) });
+      next = Math.max(next, at + length);
+    }
+    const last = gaps.at(-1);
+    if (last === undefined) return DISPOSABLE.temporary;
+    const name = unclaimedNameOf(source.id);
+    const target = (await this.#files.open(name).catch(undefinedIfMissing)) ?? (await this.#files.create(name));
+    const kept = sources.get(name) ?? { id: source.id, name, size: 0 };
+    kept.size = Math.max(kept.size, last.at + last.length);
+    sources.set(name, kept);
+    await withFile(this.#files, source.name, async (file) => {
+      for (const { at, length } of gaps) await target.write([await file.read(at, length)], at, { sync: false });
+      await target.sync();
+    })
+      .catch(undefinedIfMissing)
+      .finally(() => target.close());
+    return DISPOSABLE.temporary;
+  }
+
+  async #cutOff(sources: Map<string, Source>, { source, from }: Cut, _permit: Permit): Promise<void> {
+    const isKept = from > 0 || (source.id === this.#highestId && !isUnclaimed(source));
+    if (isKept) await withFile(this.#files, source.name, (file) => file.truncate(from)).catch(undefinedIfMissing);
+    else await this.#files.remove(source.name);
+    source.size = from;
+    if (!isKept) sources.delete(source.name);
+    if (from === 0) this.#released.delete(source.id);
+  }
+
+  /** Checks every extents file again, which removes those that are no longer needed. */
+  async #tidy(sources: Map<string, Source>): Promise<void> {
+    const renames = this.#renames;
+    this.#checked.clear();
+    const errors = await this.#visit(async () => undefined);
+    if (errors.length > 0) throw errors[0];
+    if (this.#isClosed || renames !== this.#renames || this.#isPostponed) return;
+    this.#isTidy = true;
+    for (const { name, size } of sources.values()) {
+      if (size > 0 || this.#pinned.size > 0) continue;
+      await this.#files.remove(name);
+      sources.delete(name);
+    }
+  }
+
+  /** Visits each value file that has extents, whether its store is in use or not. Returns the stores' failures. */
+  async #visit(work: (files: SparseValueFiles, name: string, ids: IdRange) => Promise<void>): Promise<unknown[]> {
+    const errors: unknown[] = [];
+    this.#isPostponed = false;
+    for (const store of await this.#storeNames()) {
+      if (this.#isClosed) break;
+      const files = new SparseValueFiles(this.context, `${this.directory}/${store}`);
+      const checked = this.#checked.get(files.location) ?? new Map<string, IdRange>();
+      const visitFile = async (name: string): Promise<void> => {
+        const ids = checked.get(name) ?? (await this.#check(files, name));
+        this.#checked.set(files.location, checked.set(name, ids));
+        await work(files, name, ids);
+      };
+      const onError = (error: unknown): void => void errors.push(error);
+      for (const name of (await files.listSparse().catch(onError)) ?? []) {
+        // The owner may have just removed the file.
+        const visiting = this.context.changes.run(() => visitFile(name)).catch(undefinedIfMissing);
+        await visiting.catch((error: unknown) => {
+          if (error instanceof StoreError && error.kind === 'no-space') throw error;
+          if (error instanceof StoreError && error.kind === 'io') this.#reportLost(files);
+          onError(error);
         });
       }
-      await this.#findHolders();
-      if (holders.version === version) return true;
     }
-    return false;
+    return errors;
   }
 
-  async #remove(id: number): Promise<void> {
-    if (id === this.#highestStoredId) await this.#createMarker();
-    await this.#files.remove(sharedNameOf(id));
-    for (const ids of [this.#released, this.#fresh, this.#suspect, this.#toDissolve]) ids.delete(id);
+  /** Looks in the value file for the values that no shared file has. If it has all values, its extents are removed. */
+  async #check(files: SparseValueFiles, name: string): Promise<IdRange> {
+    const stored = (await files.readExtentsFile(name)) ?? Buffer.alloc(0);
+    const { extents } = decodeExtents(stored);
+    const sizeOf = (nameOf: (id: number) => string, id: number): number => this.#sources?.get(nameOf(id))?.size ?? 0;
+    let [first, last] = [Infinity, -Infinity];
+    let isLost = extents.length < Math.floor(stored.length / EXTENT_BYTES);
+    isLost ||= this.#lost.get(files.location)?.has(name) === true;
+    await withFile(this.context.disk.valueFiles(files.location), name, async (file) => {
+      for (const { file: id, at, position, length } of extents) {
+        const heldBytes = Math.max(0, sizeOf(sharedNameOf, id) - at, sizeOf(unclaimedNameOf, id) - at);
+        if (heldBytes > 0) [first, last] = [Math.min(first, id), Math.max(last, id)];
+        // The last byte of a hole may have been written to extend the file.
+        const probed = Math.min(heldBytes === 0 ? PROBE_BYTES : Infinity, length - heldBytes - 1);
+        if (isLost || probed <= 0) continue;
+        const bytes = await file.read(position + heldBytes, probed);
+        isLost = bytes.length > 0 && isZero(bytes);
+      }
+    });
+    if (isLost) this.#reportLost(files).add(name);
+    else if (first <= last) return [first, last];
+    else if (this.context.copies > 0) this.#isPostponed = true;
+    else await files.removeExtents(name).finally(() => this.owner.onChanged(files.location));
+    return [first, last];
   }
 
-  /** An empty file from whose id the next process continues (SF3). */
-  async #createMarker(): Promise<void> {
-    const { id, file } = await this.create();
-    if (this.#marker !== undefined) this.release(this.#marker);
-    this.#marker = id;
-    await file.close();
+  #reportLost({ location }: SparseValueFiles): Set<string> {
+    if (!this.#lost.has(location)) this.owner.onLost(location);
+    const names = this.#lost.get(location) ?? new Set<string>();
+    this.#lost.set(location, names);
+    return names;
   }
 }
 
-function ascending(ids: Iterable<number>): number[] {
-  return [...ids].sort((a, b) => a - b);
-}
+const isUnclaimed = ({ id, name }: Source): boolean => name === unclaimedNameOf(id);
 
-function within(ids: readonly number[], { first, last }: IdRange): readonly number[] {
-  return ids.slice(
-    firstNotBefore(ids, (id) => id < first),
-    firstNotBefore(ids, (id) => id <= last),
-  );
+/** The part of an extent that a cut covers, if any. */
+function within(cut: Cut | undefined, { file, at, position, length }: Extent): Extent[] {
+  if (cut === undefined) return [];
+  const [from, to] = [Math.max(at, cut.from), Math.min(at + length, cut.source.size)];
+  return from < to ? [{ file, at: from, position: position + from - at, length: to - from }] : [];
 }

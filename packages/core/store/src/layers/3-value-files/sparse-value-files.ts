@@ -1,47 +1,49 @@
 /**
- * The value files of one store, with the values that the journal has left in shared files (shared-files.ts). Such a
+ * The value files of one store, with the values that release 0.4 has left in shared files (shared-files.ts). Such a
  * value is a hole in its value file, and an entry in the extents file (extents.ts). Reads return the value in place of
  * the hole, so all other code sees ordinary value files.
  *
  * Invariants:
- *   SV1  an extent is synced before its frame is written, and its value file exists by then;
- *   SV2  an extent's bytes are in its shared file or, once that is removed, in the value file;
- *   SV3  no extent outlives its frame: truncating, removing or creating a value file drops such extents first.
+ *   SV1  each byte of an extent is in its shared file, in that file's unclaimed bytes, or in the value file. It moves
+ *        only in that order, which is also the order in which a read looks for it;
+ *   SV2  no extent outlives its frame: truncating, removing or creating a value file drops such extents first.
  * Bytes that are lost read as zeros, which the checksums of frames and batches detect.
  */
 import { join } from 'node:path';
 import { firstNotBefore } from '@barnabas/common';
 import type { ConcurrencyLimit } from '@barnabas/common';
 import { StoreError } from '../../api/errors.js';
-import type { Disk, SharedPlaces, ValueFile, ValueFiles } from '../../api/key-value-store.js';
-import { decodeExtents, encodeExtents, EXTENT_BYTES } from '../../files/extents.js';
+import type { Disk, ValueFile, ValueFiles } from '../../api/key-value-store.js';
+import { decodeExtents } from '../../files/extents.js';
 import type { Extent } from '../../files/extents.js';
-import { isZero } from '../../files/torn-writes.js';
-import type { Put } from '../../files/value-file-frames.js';
-import { extentsNameOf, isValueFile, SHARED_DIRECTORY, sharedNameOf } from '../../files/value-file-names.js';
-import { writeInSteps } from '../../memory/memory-value-files.js';
-import type { ExtentHolders } from './extent-holders.js';
+import {
+  extentsNameOf,
+  isExtentsFile,
+  isValueFile,
+  SHARED_DIRECTORY,
+  sharedNameOf,
+  unclaimedNameOf,
+} from '../../files/value-file-names.js';
 
-const FILL_BYTES = 2 * 1024 * 1024;
-/** Writing less than this again costs less than the additional call that a hole needs. */
-const MIN_HOLE = { values: 3, bytes: 64 * 1024 };
+export const COPY_BYTES = 2 * 1024 * 1024;
 
 type Part = { readonly position: number; readonly length: number };
 
 /** What the stores of a factory have in common. */
 export interface SparseContext {
   readonly disk: Disk;
-  readonly holders: ExtentHolders;
   /** Limits the shared files that are open for reading. */
   readonly sharedReads: ConcurrencyLimit;
-  /** Runs one job at a time, so that a file is not filled while it is truncated. */
-  readonly fills: ConcurrencyLimit;
-}
-
-/** Undefined if none of the values is in a shared file. */
-export function sharedPlacesOf(puts: readonly Put[]): SharedPlaces | undefined {
-  const places = puts.flatMap(({ value, shared }) => (shared === undefined ? [] : [[value, shared] as const]));
-  return places.length === 0 ? undefined : new Map(places);
+  /** Runs one job at a time, so that a file is not truncated or renamed while its holes are filled. */
+  readonly changes: ConcurrencyLimit;
+  /** The number of stores that are being copied. Their extents files must stay meanwhile. */
+  copies: number;
+  listener?: {
+    /** The owner of these values is deleting them, with a permit. */
+    released(extents: readonly Extent[]): void;
+    /** A store with extents may have moved to this location. */
+    renamed(to: string): void;
+  };
 }
 
 export function undefinedIfMissing(error: unknown): undefined {
@@ -60,13 +62,13 @@ export function readWhole(files: ValueFiles, name: string): Promise<Buffer> {
 
 export class SparseValueFiles implements ValueFiles {
   readonly #files: ValueFiles;
-  /** The value files that have an extents file, and its size if that is known. Undefined before the first listing. */
-  #sparse: Map<string, number | undefined> | undefined;
+  /** The extents files at the first listing. No more are created. */
+  #extentsFiles: Set<string> | undefined;
 
   /** `origin` is the store of which `location` is a read-only copy. */
   constructor(
     private readonly context: SparseContext,
-    private readonly location: string,
+    readonly location: string,
     private readonly origin = location,
   ) {
     this.#files = context.disk.valueFiles(location);
@@ -74,31 +76,31 @@ export class SparseValueFiles implements ValueFiles {
 
   async list(): Promise<readonly string[]> {
     const names = await this.#files.list();
-    this.#sparse ??= new Map(names.filter((name) => !isValueFile(name)).map((name) => [name, undefined]));
+    this.#extentsFiles ??= new Set(names.filter(isExtentsFile));
     return names.filter(isValueFile);
   }
 
   /** The value files that have extents. */
   async listSparse(): Promise<readonly string[]> {
-    return (await this.list()).filter((name) => this.#sparse?.has(extentsNameOf(name)));
+    return (await this.list()).filter((name) => this.#isSparse(name));
   }
 
   async create(name: string): Promise<ValueFile> {
-    await this.#removeExtents(name);
-    return this.#over(name, await this.#files.create(name));
+    await this.removeExtents(name);
+    return this.#files.create(name);
   }
 
   async open(name: string): Promise<ValueFile> {
-    if (this.#sparse === undefined) await this.list();
-    return this.#over(name, await this.#files.open(name));
+    if (this.#extentsFiles === undefined) await this.list();
+    const file = await this.#files.open(name);
+    return this.#isSparse(name) ? this.#over(name, file) : file;
   }
 
   async writeOnce(...write: Parameters<ValueFiles['writeOnce']>): Promise<void> {
-    const [name, bytes, position, isNew, places] = write;
-    if (places !== undefined) return writeInSteps(this, ...write);
+    const [name, , , isNew] = write;
     // A store without a listing is empty.
-    if (isNew && this.#sparse !== undefined) await this.#removeExtents(name);
-    return this.#files.writeOnce(name, bytes, position, isNew);
+    if (isNew && this.#isSparse(name)) await this.removeExtents(name);
+    return this.#files.writeOnce(...write);
   }
 
   setAside(name: string, bytes: Buffer): Promise<string | undefined> {
@@ -106,79 +108,90 @@ export class SparseValueFiles implements ValueFiles {
   }
 
   async remove(name: string): Promise<void> {
-    await this.#removeExtents(name);
+    await this.#release(name);
+    await this.removeExtents(name);
     await this.#files.remove(name);
   }
 
-  /** Rejects with 'not-found' if the file has none. */
-  async extentsOf(name: string): Promise<Extent[]> {
-    return decodeExtents(await readWhole(this.#files, extentsNameOf(name))).extents;
+  /** Call it before the store is destroyed. Never rejects. */
+  async releaseAll(): Promise<void> {
+    for (const name of await this.listSparse().catch(() => [])) await this.#release(name);
   }
 
-  /** Whether the value file has a hole for this extent, rather than its value. */
-  async isUnfilled(name: string, { position, length }: Extent): Promise<boolean> {
-    const bytes = await withFile(this.#files, name, (file) => file.read(position, length - 1));
-    return bytes.length > 0 && isZero(bytes);
+  async renameStore(to: string): Promise<void> {
+    const { disk, changes, listener } = this.context;
+    const rename = (): Promise<void> => disk.rename(this.location, to);
+    if ((await this.listSparse().catch(() => undefined))?.length === 0) return rename();
+    return changes.run(() => rename().finally(() => listener?.renamed(to)));
   }
 
-  /** Writes the values that are in the given shared files into their holes, and syncs them. */
-  fill(name: string, sharedFiles: ReadonlySet<number>): Promise<boolean> {
-    return this.context.fills.run(() =>
-      withFile(this.#files, name, async (file) => {
-        const extents = (await this.extentsOf(name)).filter((extent) => sharedFiles.has(extent.file));
-        await this.#copyExtents(name, extents, file, file);
-        return extents.length > 0;
+  /** The copy has all values, and no extents. */
+  copyStore(to: string, signal: AbortSignal | undefined): Promise<number> {
+    const { context } = this;
+    const complete = async (name: string): Promise<void> => {
+      const extents = await this.extentsOf(name);
+      // The owner may have just removed the file.
+      if (extents.length > 0) await this.fill(name, extents, context.disk.valueFiles(to)).catch(undefinedIfMissing);
+    };
+    context.copies++;
+    return context.disk.copy(this.location, to, signal, complete).finally(() => context.copies--);
+  }
+
+  /** Undefined if the file has no extents file. */
+  readExtentsFile(name: string): Promise<Buffer | undefined> {
+    return readWhole(this.#files, extentsNameOf(name)).catch(undefinedIfMissing);
+  }
+
+  async extentsOf(name: string): Promise<readonly Extent[]> {
+    return decodeExtents((await this.readExtentsFile(name)) ?? Buffer.alloc(0)).extents;
+  }
+
+  async removeExtents(name: string): Promise<void> {
+    if (this.#extentsFiles === undefined) await this.list();
+    if (!this.#isSparse(name)) return;
+    await this.#files.remove(extentsNameOf(name));
+    this.#extentsFiles?.delete(extentsNameOf(name));
+  }
+
+  /** Writes values into their holes in the value file, or in a copy of it, and syncs them. */
+  fill(name: string, extents: readonly Extent[], targets = this.#files): Promise<void> {
+    return withFile(this.#files, name, (source) =>
+      withFile(targets, name, async (target) => {
+        const size = await target.size();
+        const runs: { readonly position: number; length: number }[] = [];
+        for (const { position, length } of extents) {
+          // A crash has torn its frame.
+          if (position + length > size) break;
+          const last = runs.at(-1);
+          if (last !== undefined && last.position + last.length === position && last.length < COPY_BYTES)
+            last.length += length;
+          else runs.push({ position, length });
+        }
+        for (const run of runs)
+          await target.write([await this.#read(name, source, extents, [run])], run.position, { sync: false });
+        await target.sync();
       }),
     );
   }
 
-  /** Writes all shared values into a copy of the value file in another store, which then needs no extents. */
-  async fillCopy(name: string, copies: ValueFiles): Promise<void> {
-    const filling = this.extentsOf(name).then((extents) =>
-      withFile(this.#files, name, (file) =>
-        withFile(copies, name, (copy) => this.#copyExtents(name, extents, file, copy)),
-      ),
-    );
-    // It has no extents, or its owner has just removed it.
-    await filling.catch(undefinedIfMissing);
+  #isSparse(name: string): boolean {
+    return this.#extentsFiles?.has(extentsNameOf(name)) === true;
   }
 
-  async #copyExtents(name: string, extents: readonly Extent[], source: ValueFile, target: ValueFile): Promise<void> {
-    const size = await target.size();
-    const runs: { readonly position: number; length: number }[] = [];
-    for (const { position, length } of extents) {
-      if (position + length > size) break;
-      const last = runs.at(-1);
-      if (last !== undefined && last.position + last.length === position && last.length < FILL_BYTES)
-        last.length += length;
-      else runs.push({ position, length });
-    }
-    for (const run of runs)
-      await target.write([await this.#read(name, source, extents, [run])], run.position, { sync: false });
-    await target.sync();
+  /** Extents that cannot be read are not released, which only delays their removal. */
+  async #release(name: string): Promise<void> {
+    if (this.#isSparse(name)) this.context.listener?.released(await this.extentsOf(name).catch(() => []));
   }
 
   #over(name: string, file: ValueFile): ValueFile {
-    const isSparse = (): boolean => this.#sparse?.has(extentsNameOf(name)) === true;
-    let loaded: Promise<Extent[]> | undefined;
-    const extents = (): Promise<Extent[]> =>
-      (loaded ??= this.extentsOf(name).catch((error: unknown) => {
-        loaded = undefined;
-        return undefinedIfMissing(error) ?? [];
-      }));
-    const read = async (position: number, length: number): Promise<Buffer> => {
-      const part = { position, length: Math.max(0, Math.min(length, (await file.size()) - position)) };
-      return this.#read(name, file, await extents(), [part]);
-    };
-    const writeSparse = async (bytes: readonly Uint8Array[], start: number, sync: boolean, places: SharedPlaces) => {
-      const { added, runs } = layOut(bytes, start, places);
-      await this.#addExtents(name, added);
-      const known = await loaded;
-      for (const extent of added) if (extent.position > (known?.at(-1)?.position ?? -1)) known?.push(extent);
-      for (const run of runs) await file.write(run.bytes, run.position, { sync: sync && run === runs.at(-1) });
-    };
-    const truncateSparse = async (size: number): Promise<void> => {
-      await this.#dropExtentsAfter(name, size);
+    let loaded: readonly Extent[] | undefined;
+    const readParts = async (parts: readonly Part[]): Promise<Buffer> =>
+      this.#read(name, file, (loaded ??= await this.extentsOf(name)), parts);
+    const truncate = async (size: number): Promise<void> => {
+      await withFile(this.#files, extentsNameOf(name), async (extents) => {
+        await extents.truncate(decodeExtents(await extents.read(0, await extents.size()), size).end);
+        await extents.sync();
+      }).catch(undefinedIfMissing);
       loaded = undefined;
       await file.truncate(size);
     };
@@ -186,72 +199,44 @@ export class SparseValueFiles implements ValueFiles {
       size: () => file.size(),
       sync: () => file.sync(),
       close: () => file.close(),
-      write: (bytes, position, { sync, places }) =>
-        places === undefined ? file.write(bytes, position, { sync }) : writeSparse(bytes, position, sync, places),
-      truncate: (size) => (isSparse() ? this.context.fills.run(() => truncateSparse(size)) : file.truncate(size)),
-      read: (position, length) => (isSparse() ? read(position, length) : file.read(position, length)),
-      readParts: (parts) =>
-        isSparse() ? extents().then((all) => this.#read(name, file, all, parts)) : file.readParts(parts),
+      write: (...write) => file.write(...write),
+      truncate: (size) => this.context.changes.run(() => truncate(size)),
+      read: async (position, length) =>
+        readParts([{ position, length: Math.max(0, Math.min(length, (await file.size()) - position)) }]),
+      readParts,
     };
   }
 
-  async #addExtents(name: string, extents: readonly Extent[]): Promise<void> {
-    const extentsName = extentsNameOf(name);
-    const isNew = this.#sparse?.has(extentsName) !== true;
-    const size = isNew
-      ? 0
-      : (this.#sparse?.get(extentsName) ?? (await withFile(this.#files, extentsName, (file) => file.size())));
-    const position = Math.ceil(size / EXTENT_BYTES) * EXTENT_BYTES;
-    try {
-      await this.#files.writeOnce(extentsName, [encodeExtents(extents)], position, isNew);
-    } finally {
-      this.context.holders.added(this.location, name, extents);
-    }
-    this.#sparse?.set(extentsName, position + extents.length * EXTENT_BYTES);
-  }
-
-  async #dropExtentsAfter(name: string, valueFileBytes: number): Promise<void> {
-    await withFile(this.#files, extentsNameOf(name), async (file) => {
-      const { end } = decodeExtents(await file.read(0, await file.size()), valueFileBytes);
-      await file.truncate(end);
-      await file.sync();
-      this.#sparse?.set(extentsNameOf(name), end);
-    });
-  }
-
-  async #removeExtents(name: string): Promise<void> {
-    if (this.#sparse === undefined) await this.list();
-    if (this.#sparse?.has(extentsNameOf(name)) !== true) return;
-    await this.#files.remove(extentsNameOf(name));
-    this.#sparse.delete(extentsNameOf(name));
-    this.context.holders.removed(this.location, name);
-  }
-
-  /** Like ValueFile.readParts. The shared files come first: if one is gone, the value file has been filled (SV2). */
+  /** Like ValueFile.readParts. See SV1. */
   async #read(name: string, file: ValueFile, extents: readonly Extent[], parts: readonly Part[]): Promise<Buffer> {
     const { disk, sharedReads } = this.context;
     const sharedFiles = disk.valueFiles(join(this.origin, '..', SHARED_DIRECTORY));
-    const found: { readonly offset: number; readonly bytes: Buffer }[] = [];
-    const load = (source: ValueFile, pieces: readonly Piece[], from: 'at' | 'position'): Promise<unknown> =>
-      Promise.all(
-        pieces.map(async (piece) =>
-          found.push({ offset: piece.offset, bytes: await source.read(piece[from], piece.length) }),
-        ),
+    const [found, withHoles]: [Found[], Found[]] = [[], []];
+    const load = async (files: ValueFiles, source: string, pieces: readonly Piece[], from: 'at' | 'position') => {
+      const reading = withFile(files, source, (open) =>
+        Promise.all(pieces.map(async (piece) => ({ ...piece, bytes: await open.read(piece[from], piece.length) }))),
       );
+      return (await reading.catch(undefinedIfMissing)) ?? [];
+    };
     await Promise.all(
       [...piecesOf(extents, parts)].map(([id, pieces]) =>
         sharedReads.run(async () => {
-          const reading = withFile(sharedFiles, sharedNameOf(id), (shared) => load(shared, pieces, 'at'));
-          if ((await reading.catch(undefinedIfMissing)) !== undefined || this.origin === this.location) return;
+          const shared = await load(sharedFiles, sharedNameOf(id), pieces, 'at');
+          found.push(...shared);
+          const rest = pieces.filter(({ length }, index) => shared[index]?.bytes.length !== length);
+          if (rest.length === 0) return;
+          withHoles.push(...(await load(sharedFiles, unclaimedNameOf(id), rest, 'at')));
           // The original may have been filled after it was copied.
-          const originals = disk.valueFiles(this.origin);
-          await withFile(originals, name, (original) => load(original, pieces, 'position')).catch(undefinedIfMissing);
+          if (this.origin !== this.location)
+            withHoles.push(...(await load(disk.valueFiles(this.origin), name, rest, 'position')));
         }),
       ),
     );
     const total = parts.reduce((sum, { length }) => sum + length, 0);
     const isCovered = found.reduce((sum, { bytes }) => sum + bytes.length, 0) === total;
     const result = isCovered ? Buffer.allocUnsafeSlow(total) : await file.readParts(parts);
+    for (const { offset, bytes } of withHoles)
+      for (let index = 0; index < bytes.length; index++) result[offset + index] ||= bytes[index] ?? 0;
     for (const { offset, bytes } of found) if (offset < result.length) bytes.copy(result, offset);
     return result;
   }
@@ -264,6 +249,8 @@ interface Piece {
   readonly at: number;
   length: number;
 }
+
+type Found = Piece & { readonly bytes: Buffer };
 
 /** The pieces that a read needs, by shared file. */
 function piecesOf(extents: readonly Extent[], parts: readonly Part[]): Map<number, Piece[]> {
@@ -287,31 +274,4 @@ function piecesOf(extents: readonly Extent[], parts: readonly Part[]): Map<numbe
     partOffset += part.length;
   }
   return byFile;
-}
-
-/**
- * Splits a write into extents and the runs of bytes to write. Its last byte is always written, to extend the file, and
- * so are the values of a short hole before a value that is not shared.
- */
-function layOut(
-  chunks: readonly Uint8Array[],
-  start: number,
-  places: SharedPlaces,
-): { readonly added: readonly Extent[]; readonly runs: readonly { position: number; bytes: Uint8Array[] }[] } {
-  const added: Extent[] = [];
-  const runs: { position: number; bytes: Uint8Array[] }[] = [];
-  let [position, runEnd, firstInHole] = [start, -Infinity, 0];
-  chunks.forEach((chunk, index) => {
-    const place = places.get(chunk);
-    if (place !== undefined) added.push({ position, length: chunk.length, file: place.file, at: place.at });
-    position += chunk.length;
-    if (place !== undefined && index < chunks.length - 1) return;
-    const bytes = place === undefined ? chunk : chunk.subarray(-1);
-    const holeBytes = position - bytes.length - runEnd;
-    const isShort = place === undefined && index - firstInHole < MIN_HOLE.values && holeBytes < MIN_HOLE.bytes;
-    if (isShort) runs.at(-1)?.bytes.push(...chunks.slice(firstInHole, index + 1));
-    else runs.push({ position: position - bytes.length, bytes: [bytes] });
-    [runEnd, firstInHole] = [position, index + 1];
-  });
-  return { added, runs };
 }

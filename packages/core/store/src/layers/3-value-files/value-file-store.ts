@@ -36,7 +36,6 @@ import type { ValueFileName } from '../../files/value-file-names.js';
 import { DeferredEntries } from './deferred-entries.js';
 import { encodeLiteral, encodePointer, pointerOf, withAdjacentPointers } from './pointers.js';
 import { LostValues } from './lost-values.js';
-import { sharedPlacesOf } from './sparse-value-files.js';
 import { ValueReader } from './value-reader.js';
 
 /** A file is ended at this size, even if no new stretch begins. */
@@ -245,7 +244,7 @@ export class ValueFileStore implements KeyValueStore {
     current.end += head.length;
     const places = puts.map((put) => this.#place(put, current));
     const { end } = current;
-    await this.#latch.run(() => current.file.write(chunks, position, { sync, places: sharedPlacesOf(puts) }));
+    await this.#latch.run(() => current.file.write(chunks, position, { sync }));
     await before;
     this.#latch.check();
     this.#late.add(places);

@@ -11,7 +11,6 @@ import type {
 } from '../../api/key-value-store.js';
 import { ClosedAppends } from './closed-appends.js';
 import type { AppendTarget } from './closed-appends.js';
-import { ExtentHolders } from './extent-holders.js';
 import { LostValues } from './lost-values.js';
 import { BEFORE_DATABASE, parseNames } from '../../files/value-file-names.js';
 import type { ValueFileName } from '../../files/value-file-names.js';
@@ -53,8 +52,8 @@ export class ValueFileStores extends StoreLayer<Disk> {
     private readonly options: ValueFileOptions,
   ) {
     super(disk);
-    const [sharedReads, fills] = [new ConcurrencyLimit(MAX_CONCURRENT_SHARED_READS), new ConcurrencyLimit(1)];
-    this.sparse = { disk, holders: new ExtentHolders(), sharedReads, fills };
+    const [sharedReads, changes] = [new ConcurrencyLimit(MAX_CONCURRENT_SHARED_READS), new ConcurrencyLimit(1)];
+    this.sparse = { disk, sharedReads, changes, copies: 0 };
     this.#minValueBytes = Math.min(options.minWriteBytes, MIN_VALUE_BYTES);
   }
 
@@ -110,7 +109,8 @@ export class ValueFileStores extends StoreLayer<Disk> {
   override async destroy(location: string, permit: Permit): Promise<void> {
     await this.#endClosedAppends(location);
     this.#checked.delete(location);
-    await this.below.destroy(location, permit).finally(() => this.sparse.holders.forget(location));
+    await new SparseValueFiles(this.sparse, location).releaseAll();
+    await this.below.destroy(location, permit);
   }
 
   override async salvage(location: string, options: SalvageOptions): Promise<void> {
@@ -129,13 +129,12 @@ export class ValueFileStores extends StoreLayer<Disk> {
   override async rename(from: string, to: string): Promise<void> {
     await this.#endClosedAppends(from);
     this.#checked.delete(from);
-    return this.sparse.holders.whileRenaming(from, to, () => this.below.rename(from, to));
+    return new SparseValueFiles(this.sparse, from).renameStore(to);
   }
 
   /** The copy does not depend on shared files. */
   override copy(from: string, to: string, signal?: AbortSignal): Promise<number> {
-    const files = new SparseValueFiles(this.sparse, from);
-    return this.below.copy(from, to, signal, (name) => files.fillCopy(name, this.below.valueFiles(to)));
+    return new SparseValueFiles(this.sparse, from).copyStore(to, signal);
   }
 
   async #open(

@@ -17,6 +17,11 @@ export async function copyDatabase(from: string, to: string): Promise<void> {
       if (codeOf(error) === 'ENOENT') throw error;
       return copy(name);
     });
+  const copyExtents = async (): Promise<void> => {
+    for (const name of (await readdir(from)).filter(isExtentsFile)) await copy(name);
+  };
+  // The owner removes an extents file once it has filled the holes, which a copied value file may still have.
+  await copyExtents();
   const names = (await readdir(from)).filter((name) => !isOwn(name) && !isExtentsFile(name)).sort();
 
   // Copy value files before the pointers to them, and any new ones afterwards.
@@ -32,6 +37,6 @@ export async function copyDatabase(from: string, to: string): Promise<void> {
     await (isTable(name) && finished.has(Number.parseInt(name, 10)) ? linkOrCopy(name) : copy(name));
   }
   for (const name of await readdir(from)) if (isValueFile(name) && !valueFiles.has(name)) await linkOrCopy(name);
-  // Extents are written before their values' frames, so these cover everything that was copied.
-  for (const name of (await readdir(from)).filter(isExtentsFile)) await linkOrCopy(name);
+  // A running release 0.4 may have added extents for the frames that were copied.
+  await copyExtents();
 }

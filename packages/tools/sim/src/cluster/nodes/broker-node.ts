@@ -5,7 +5,7 @@
 import { createBroker } from '@barnabas/broker';
 import type { ReplicaNode } from '@barnabas/broker/parts';
 import { openLogManager } from '@barnabas/log';
-import { hasValueFiles, sharingOf } from '../../disk/mounted-value-files.js';
+import { hasValueFiles } from '../../disk/mounted-value-files.js';
 import type { LogManager, LogManagerOptions } from '@barnabas/log';
 import type { MetadataImage, MetadataSource } from '@barnabas/metadata';
 import type { Role } from '@barnabas/rpc';
@@ -105,7 +105,6 @@ export class BrokerNode extends RoleNode {
       maxWriteBytes: 1000,
       minJournaledWrites,
       minValueFileBytes: hasValueFiles(idleCloseMs) ? 300 : Infinity,
-      sharing: sharingOf(idleCloseMs),
       ...(!this.env.hasJournals && { journalBytes: 0 }),
     };
     const logs = truth.watching(this.id, await openLogManager({ ...options, factory, limits }));
