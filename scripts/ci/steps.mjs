@@ -137,7 +137,7 @@ const untimed = {
     feature: [`${CONTROLLER}/core/quorum-recovery.ts`, `${CLI}/commands/storage/recover.ts`, 'docs/recovery.md'],
   },
   upgrade: {
-    run: 'suite upgrade --from 0.3.0 --short',
+    run: 'suite upgrade --from last --short',
     full: 'suite upgrade',
     feature: ['proto/barnabas/internal', `${CONTROLLER}/core/feature-control.ts`],
   },

@@ -118,11 +118,9 @@ function prepare(version) {
 
 /** @param {Release} release */
 function record(release) {
-  const lines = [...readReleases(), release].map(
-    ({ version, commit }) => `  { "version": "${version}", "commit": "${commit}" }`,
-  );
+  const releases = [...readReleases(), { version: release.version, commit: release.commit }];
   commitChange(`Record ${release.version} as the last release`, (tree) => {
-    fs.writeFileSync(path.join(tree, RELEASES), `[\n${lines.join(',\n')}\n]\n`);
+    fs.writeFileSync(path.join(tree, RELEASES), `${JSON.stringify(releases, null, 2)}\n`);
     fs.writeFileSync(path.join(tree, BASELINE), baselineOf(release.commit));
     fs.writeFileSync(path.join(tree, CORRECTIONS), '[]\n');
   });

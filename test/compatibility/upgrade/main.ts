@@ -2,13 +2,15 @@
  * `npm run suite -- upgrade`: rolling upgrades from earlier releases, while a client of the old release writes and
  * reads. Exits with status 1 on failure.
  *
- *   0.3.0, 0.2.0         The cluster is upgraded, rolled back and upgraded again. After `barnabas features upgrade`, an
- *                        old node of each role exits with an explanation, and then starts with this release.
+ *   VERSION              Each release in config/releases.json. The cluster is upgraded, rolled back and upgraded again.
+ *                        If `barnabas features upgrade` raises a level, an old node of each role then exits with an
+ *                        explanation, and starts with this release.
+ *   shared-files         Brokers dissolve the shared files of 0.4.0, despite kills and a rollback (shared-files.ts).
  *   before-transactions  Transactions cannot be enabled until every node supports them, and work afterwards.
  *
- *   --from a,b     only these releases
+ *   --from a,b     only these of the above; "last" is the last release
  *   --short        the rollback covers one node of each role instead of all nodes
- *   --old FOLDER   an existing build of the one release that --from names
+ *   --old FOLDER   an existing build of the release that --from names
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -16,18 +18,29 @@ import { parseArgs, promisify } from 'node:util';
 import type { BarnabasClient } from '@barnabas/client';
 import { present } from '@barnabas/common';
 import { program } from '../../support/node-process.js';
-import { findRelease } from '../../support/releases.js';
+import { findRelease, releaseVersions } from '../../support/releases.js';
 import { chosen, endWith, withDataDirectory } from '../../support/suite-helpers.js';
 import { TOPIC } from './load.js';
 import { MixedCluster, TIMEOUT_MS } from './mixed-cluster.js';
 import { oldRelease } from './old-release.js';
+import type { ReleaseSource } from './old-release.js';
+import { dissolveSharedFiles } from './shared-files.js';
 
-const RELEASES = {
-  '0.3.0': { ...findRelease('0.3.0'), cli: 'packages/tools/cli', scenario: rollBackUntilFeaturesAreRaised },
-  '0.2.0': { ...findRelease('0.2.0'), cli: 'packages/tools/cli', scenario: rollBackUntilFeaturesAreRaised },
-  'before-transactions': { commit: '7e85dcc', cli: 'packages/cli', scenario: enableTransactions },
-};
-const NAMES = Object.keys(RELEASES) as (keyof typeof RELEASES)[];
+interface Upgrade extends ReleaseSource {
+  readonly scenario: (cluster: MixedCluster, isShort: boolean) => Promise<void>;
+}
+
+const from = (version: string, scenario: Upgrade['scenario']): Upgrade => ({
+  commit: findRelease(version).commit,
+  cli: 'packages/tools/cli',
+  scenario,
+});
+const UPGRADES = new Map<string, Upgrade>([
+  ...releaseVersions().map((version) => [version, from(version, rollBackUntilFeaturesAreRaised)] as const),
+  ['shared-files', from('0.4.0', dissolveSharedFiles)],
+  ['before-transactions', { commit: '7e85dcc', cli: 'packages/cli', scenario: enableTransactions }],
+]);
+const NAMES = [...UPGRADES.keys()];
 const UNSUPPORTED_LEVEL = /The cluster uses a metadata\.version that this node does not support\. Upgrade this node/;
 
 async function rollBackUntilFeaturesAreRaised(cluster: MixedCluster, isShort: boolean): Promise<void> {
@@ -45,13 +58,26 @@ async function rollBackUntilFeaturesAreRaised(cluster: MixedCluster, isShort: bo
   await transact(client);
 
   await cluster.restart(nodes.slice(0, -1), 'new');
-  await assert.rejects(raiseFeatures, { stderr: /metadata\.version/ }, 'levels were raised despite an old broker');
+  const levels = async (): Promise<string> =>
+    (await client.admin().describeFeatures()).map(({ level }) => level).join();
+  const before = await levels();
+  const rejection = await raiseFeatures().then(
+    () => undefined,
+    (error: { readonly stderr: string }) => error.stderr,
+  );
+  assert.equal(await levels(), before, 'levels were raised despite an old broker');
   await cluster.restart(nodes.slice(-1), 'new');
   await raiseFeatures();
   await cluster.waitForMetadata();
   for (const { name, level, maxSupported } of await client.admin().describeFeatures()) {
     assert.equal(level, maxSupported, `${name} was not raised`);
   }
+  if ((await levels()) === before) {
+    assert.equal(rejection, undefined);
+    console.log('this release adds no feature level');
+    return cluster.verifyStoredRecords();
+  }
+  assert.match(rejection ?? '', /\w+\.version/, 'raising the levels did not fail despite an old broker');
   console.log('the feature levels are raised');
 
   for (const node of oneOfEachRole) {
@@ -91,14 +117,14 @@ endWith(async () => {
       short: { type: 'boolean', default: false },
     },
   });
-  const names = chosen(values.from, NAMES, 'release');
-  if (values.old !== undefined && names.length > 1) throw new Error('--old requires --from with one release.');
-  for (const name of names) {
-    const old = oldRelease(RELEASES[name], values.old);
+  const names = chosen(values.from.replace(/\blast\b/, findRelease().version), NAMES, 'release');
+  const upgrades = [...UPGRADES].filter(([name]) => names.includes(name));
+  if (values.old !== undefined && new Set(upgrades.map(([, { commit }]) => commit)).size > 1)
+    throw new Error('--old requires --from with one release.');
+  for (const [name, upgrade] of upgrades) {
+    const old = oldRelease(upgrade, values.old);
     const status = await withDataDirectory(undefined, 'upgrade', async (dataDir) => {
-      const problems = await MixedCluster.run(old, dataDir, (cluster) =>
-        RELEASES[name].scenario(cluster, values.short),
-      );
+      const problems = await MixedCluster.run(old, dataDir, (cluster) => upgrade.scenario(cluster, values.short));
       for (const problem of problems) console.log(`  problem: ${problem}`);
       console.log(problems.length === 0 ? `GOOD: ${name}` : `BAD: ${name} (data and logs in ${dataDir})`);
       return problems.length === 0 ? 0 : 1;

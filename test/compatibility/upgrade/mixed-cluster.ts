@@ -83,6 +83,14 @@ export class MixedCluster {
     }
   }
 
+  /** Starts a stopped node with this release, and kills it as soon as the condition holds. */
+  async startAndKill(node: ClusterNode, what: string, condition: () => boolean): Promise<void> {
+    this.upgraded.add(node);
+    await this.processes.startNode(node);
+    await until(condition, { what, timeoutMs: TIMEOUT_MS, intervalMs: 2 });
+    await this.processes.kill(node);
+  }
+
   /** Restarts the node with the old release, which must log the reason and exit with a failure. */
   async expectRollbackToFail(node: ClusterNode, reason: RegExp): Promise<void> {
     await this.processes.stop(node);
