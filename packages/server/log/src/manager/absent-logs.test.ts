@@ -12,7 +12,7 @@ async function withSharedFiles(): Promise<World> {
   const world = new World({ limits: { minValueFileBytes: 1, tailCacheBytes: 0, journalBytes: 1e6 } });
   for (const partition of [ORDERS, OTHER]) {
     const log = await world.open({}, partition);
-    for (const value of VALUES) await world.append(log, [value]);
+    for (const value of VALUES) world.append(log, [value]);
     await log.whenStable();
     log.noteHighWatermark(log.logEndOffset);
   }
@@ -93,7 +93,7 @@ test('the journal keeps the latest records of a log whose directory is absent', 
   const log = await world.open();
   await log.whenStable();
   for (const value of ['direct', 'journaled']) {
-    await world.append(log, [value]);
+    world.append(log, [value]);
     await log.whenStable();
   }
   world.crash();
@@ -110,7 +110,7 @@ test('the only replica reports committed records that a power cut has taken from
   const world = new World();
   const config = { flushMessages: 1000 };
   const log = await world.open(config);
-  for (const value of VALUES) await world.append(log, [value]);
+  for (const value of VALUES) world.append(log, [value]);
   await log.whenStable();
   log.noteHighWatermark(log.logEndOffset);
   await (await world.manager()).checkpoint();
