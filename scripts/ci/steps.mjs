@@ -294,8 +294,7 @@ export function defineSteps(graph, files) {
     Object.entries(steps).map(([name, definition]) => {
       const { run: command, feature: features = [], tools = [], lane = group } = definition;
       const suite = /(?:^| )suite (\S+)/.exec(command)?.[1] ?? '';
-      const [program] =
-        programs.get(suite)?.[1]?.flatMap((/** @type {string} */ word) => graph.resolve(word) ?? []) ?? [];
+      const [program] = [...(programs.get(suite)?.[1] ?? [])].flatMap((word) => graph.resolve(word) ?? []);
       const missing = features.find((feature) => !files.some((file) => isInside(file, feature)));
       if (missing !== undefined)
         throw new Error(`Step ${name} names ${missing}, which is gone. Update scripts/ci/steps.mjs.`);
