@@ -30,9 +30,11 @@ async function damagedStore(pattern: RegExp, damage: (bytes: Buffer) => Buffer):
   return location;
 }
 
-async function reopen(location: string): Promise<{ nextOffset: number; warnings: number }> {
+async function reopen(location: string, isOnlyCopy = false): Promise<{ nextOffset: number; warnings: number }> {
   const warn = jest.fn();
-  const state = await DiskState.open(await localStores(stateStoreFactory, { warn, error: warn }).open(location));
+  const state = await DiskState.open(
+    await localStores(stateStoreFactory, { warn, error: warn }).open(location, { isOnlyCopy }),
+  );
   let entries = 0;
   for await (const _ of state.read()) entries++;
   await state.close();
@@ -66,4 +68,9 @@ test.each([
   ['a lost end', truncate],
 ])('a store with %s in its write-ahead file is restored from before the damage', async (_, damage) => {
   expect((await reopen(await damagedStore(/\.log$/, damage))).nextOffset).toBeLessThan(160);
+});
+
+test('a store without a changelog keeps its state when its last write is torn', async () => {
+  const location = await damagedStore(/\.log$/, (bytes) => bytes.subarray(0, -10));
+  expect(await reopen(location, true)).toEqual({ nextOffset: 199, warnings: 0 });
 });

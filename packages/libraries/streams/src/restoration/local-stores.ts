@@ -3,12 +3,16 @@ import { StoreError } from '@barnabas/store';
 import type { StateStore, StateStoreFactory } from '@barnabas/store';
 import type { Notices } from '../options/operator-warnings.js';
 
-export type LocalStores = Pick<StateStoreFactory, 'open' | 'list' | 'destroy'>;
+export interface LocalStores extends Pick<StateStoreFactory, 'list' | 'destroy'> {
+  /** A store without a changelog is the only copy of its state, so it is never deleted. */
+  open(location: string, options?: { readonly isOnlyCopy: boolean }): Promise<StateStore>;
+}
 
 export function localStores(factory: StateStoreFactory, notices: Notices): LocalStores {
   /** LevelDB does not verify what it reads. Verifying reads the whole store, so it is done once, and not at each handover. */
   const verified = new Set<string>();
-  const open = async (location: string): Promise<StateStore> => {
+  const open: LocalStores['open'] = async (location, options) => {
+    if (options?.isOnlyCopy === true) return factory.open(location);
     // LevelDB would skip the lost writes, and keep a later position.
     const onSetAside = (): never => {
       throw new StoreError('corrupt', `The store at ${location} has lost some of its latest writes`, location);
@@ -21,7 +25,7 @@ export function localStores(factory: StateStoreFactory, notices: Notices): Local
       if (!(error instanceof StoreError) || error.kind !== 'corrupt') throw error;
       notices.warn(
         `Deleting a damaged state store: ${error.message}`,
-        'check the disk; the store is restored from its changelog, or starts empty if it has none',
+        'check the disk; the store is restored from its changelog',
       );
       await factory.destroy(location);
       return factory.open(location);

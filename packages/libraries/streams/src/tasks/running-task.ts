@@ -132,9 +132,10 @@ export class RunningTask {
   async #open(spec: StoreSpec): Promise<void> {
     const { partition, directory, stores, changelogs, changelogOf, onRestore, sources, subTopology } = this.#parts;
     const { name: store, source } = spec;
-    const state = await DiskState.open(await stores.open(storeLocation(directory, this.id, store)));
-    this.#states.set(store, state);
     const topic = source?.topic ?? changelogOf(store);
+    const location = storeLocation(directory, this.id, store);
+    const state = await DiskState.open(await stores.open(location, { isOnlyCopy: topic === undefined }));
+    this.#states.set(store, state);
     if (topic === undefined) return;
     await restore(source === undefined ? changelogs : sources.topics, {
       ...(source === undefined ? {} : { replay: () => sources.replay(state, subTopology, spec, partition) }),
