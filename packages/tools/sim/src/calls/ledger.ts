@@ -201,8 +201,8 @@ export class Ledger {
       const record = this.#recordOf(call, partition, baseOffset + index);
       const expiresAtMs = Number(header(QUEUE_HEADERS.expiresAt) ?? Infinity);
       record.stored = { atMs: this.#nowMs, expiresAtMs, correlationId };
-      const isLive = ({ stored, offset, partition: number }: RecordHistory): boolean =>
-        (stored?.expiresAtMs ?? 0) > this.#nowMs && !this.retention.isDeleted(number, offset);
+      const isLive = (one: RecordHistory): boolean =>
+        firstExpiryOf(one) > this.#nowMs && !this.retention.isDeleted(one.partition, one.offset);
       if (isRewrite) this.#rewritten(call, record, earlier);
       else if (earlier.some(isLive)) this.#fail('stored-once', 'a call was stored again', { id: call.id });
     }
@@ -328,4 +328,9 @@ export class Ledger {
 function attemptsOf({ failures, outages, interruptions, original }: RecordHistory, sinceAt = -1): number {
   const own = [...failures, ...outages.values(), ...interruptions].filter((at) => at > sinceAt).length;
   return own + (original === undefined ? 0 : attemptsOf(original, sinceAt));
+}
+
+/** A redrive removes the expiry from a rewritten request, but its caller's attempt has ended all the same. */
+function firstExpiryOf({ stored, original }: RecordHistory): number {
+  return original === undefined ? (stored?.expiresAtMs ?? 0) : firstExpiryOf(original);
 }
