@@ -26,8 +26,16 @@ export type StoreOperation =
       readonly value: Uint8Array;
       /** The CRC32C of the value from byte `from` on, if the caller already has it. Avoids recomputing it. */
       readonly known?: { readonly from: number; readonly crc32c: number };
+      /** Never set. It remains for the stores that applications of the streams library implement. */
+      readonly shared?: SharedPlace | undefined;
     }
   | { readonly type: 'del'; readonly key: Uint8Array };
+
+/** The position `at` in the shared file with the id `file` (layers/3-value-files/shared-files.ts). */
+export interface SharedPlace {
+  readonly file: number;
+  readonly at: number;
+}
 
 /** Adds to the copy of a value file the values that its original has in shared files. */
 export type CompleteCopy = (valueFile: string) => Promise<void>;

@@ -9,12 +9,7 @@
  */
 import { crc32c } from '@node-rs/crc32';
 import { findFlipBetween, findFlippedBit, withoutFlips } from './crc-bit-repair.js';
-
-/** The position `at` in the shared file with the id `file`. */
-export interface SharedPlace {
-  readonly file: number;
-  readonly at: number;
-}
+import type { SharedPlace } from '../api/key-value-store.js';
 
 export interface Extent extends SharedPlace {
   readonly position: number;

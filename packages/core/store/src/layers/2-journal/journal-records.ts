@@ -13,8 +13,7 @@
  * `append` is the file position at which the write that contains the record began; everything before it was synced by
  * then. The kind is one byte, numbers are uint48, and strings and bytes have a uint32 length prefix; all big-endian.
  */
-import type { Entry, StoreOperation } from '../../api/key-value-store.js';
-import type { SharedPlace } from '../../files/extents.js';
+import type { Entry, SharedPlace, StoreOperation } from '../../api/key-value-store.js';
 
 export interface Reference extends SharedPlace {
   readonly length: number;
