@@ -37,7 +37,7 @@ import {
   sealedOffsetOf,
 } from '../recovery/state-checkpoint.js';
 import { offlineError, storageError, warnOfRepairs } from '../recovery/report-recovery.js';
-import { findTruncatedInState, findTruncatedInStorage } from '../recovery/truncated-batches.js';
+import { clipped, findTruncatedInState, findTruncatedInStorage } from '../recovery/truncated-batches.js';
 
 export interface Opening {
   readonly partition: TopicPartition;
@@ -285,8 +285,10 @@ export class LogOpener {
       scan = await excludeRejectedObjects(partition, environment, scan, options.leaderEpoch ?? 0);
     if (hasDamageFrom(scan, Math.max(scan.endOffset, repair().committedTo))) await beforeLosingEnd();
     const lost = await repairLog(storage, scan, { ...repair(), localStartOffset }, permit, accept);
-    // The batches that fill a gap may have the epoch of a truncated run.
-    if (expected.truncated !== undefined) await storage.checkpoint({ truncated: [] });
+    // The batches that fill a gap may have the epoch of a truncated run. Tiered offsets are not filled, and their runs
+    // still identify replaced objects if the repair is repeated.
+    if (expected.truncated !== undefined)
+      await storage.checkpoint({ truncated: clipped(expected.truncated, 0, localStartOffset) });
     environment.logger.warn('Brought a partition log back online without its lost records', {
       partition: formatPartition(partition),
       lost: lost.map(({ fromOffset, toOffset }) => `${fromOffset} to ${toOffset - 1}`).join(', ') || 'unknown',

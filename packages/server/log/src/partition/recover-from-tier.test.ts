@@ -269,6 +269,38 @@ test('a damaged segment end is restored only from a complete set of the log’s 
   expect(await readAll(await acceptLoss())).toEqual(values);
 });
 
+describe('a damaged segment end whose object was deleted, while a replaced object ends at the same offset', () => {
+  async function replaceHistory(leader: World): Promise<{ values: string[]; own: Map<string, Buffer> }> {
+    const old = await leader.open({ ...CONFIG, localRetentionBytes: -1 });
+    const values = (await fill(old, 10, 1)).slice(0, 6);
+    await upload(old);
+    if (leader === world) await old.truncateTo(6, permitFor(old));
+    else await fill(await world.open(CONFIG), 6, 1);
+    const log = await world.reopen(CONFIG);
+    await log.setLosses([{ leaderEpoch: 2, offset: 6 }]);
+    values.push(...(await fill(log, 4, 2)));
+    const replaced = new Set(objects.objects.keys());
+    expect([await upload(log), log.tier?.localStartOffset]).toEqual([9, 9]);
+    const own = new Map([...objects.objects].filter(([name]) => !replaced.has(name)));
+    expect(own.size).toBe(1);
+    for (const name of own.keys()) objects.objects.delete(name);
+    await damageEnds([9, 10]);
+    return { values, own };
+  }
+
+  test('is not restored from records that the log has truncated', async () => {
+    const { values, own } = await replaceHistory(world);
+    for (let attempt = 0; attempt < 2; attempt++) await expect(acceptLoss()).rejects.toThrow('is corrupt');
+    for (const [name, body] of own) objects.objects.set(name, body);
+    expect(await readAll(await acceptLoss())).toEqual(values);
+  });
+
+  test('is restored from the replaced object if the log never had its records, a documented limit of BRP5', async () => {
+    await replaceHistory(lost);
+    expect((await readAll(await acceptLoss())).map((value) => value[0]).join('')).toBe('1111111112');
+  });
+});
+
 describe.each(['written', 'adopted'])('a damaged link in the chain of %s tiered segments', (origin) => {
   async function damageLinks(how: 'damaged' | 'missing'): Promise<string[]> {
     const config = { ...CONFIG, segmentBytes: 1 };

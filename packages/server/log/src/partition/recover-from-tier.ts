@@ -14,6 +14,7 @@ import { LeaderEpochs, LogState } from '../state/log-state.js';
 import { segmentEndEntry } from '../state/segment-end.js';
 import { scanLog } from '../recovery/scan-log.js';
 import type { LogScan, ScanOptions } from '../recovery/scan-log.js';
+import { isTruncated } from '../recovery/truncated-batches.js';
 import { fitCopy } from '../repair/fit-copy.js';
 import { writePatch } from '../storage/stored-ranges.js';
 import type { Patch } from '../storage/stored-ranges.js';
@@ -85,14 +86,16 @@ async function restoreSegmentEnds(
   objects: readonly RemoteSegment[],
   local: LogScan,
   environment: LogEnvironment,
-  { localStartOffset, logStartOffset = 0 }: ScanOptions,
+  { localStartOffset, logStartOffset = 0, truncated = [] }: ScanOptions,
 ): Promise<void> {
   const { segmentEnds, damagedSegmentEnds, endOffset } = local;
   if (localStartOffset <= logStartOffset || endOffset < localStartOffset) return;
   if (segmentEnds.some((offset) => offset >= localStartOffset)) return;
   const { logger, storage } = environment;
   const partition = formatPartition(log);
-  const tiered = objects.filter(({ baseOffset }) => baseOffset < localStartOffset);
+  const tiered = objects.filter(
+    (one) => one.baseOffset < localStartOffset && !isTruncated(truncated, one.endOffset - 1, one.leaderEpoch),
+  );
   logger.info('Reading tiered storage to recover a partition log', { partition, objects: tiered.length });
   const boundaries = [...segmentEnds, ...damagedSegmentEnds]
     .filter((offset) => logStartOffset < offset && offset < localStartOffset)

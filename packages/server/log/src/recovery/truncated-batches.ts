@@ -59,7 +59,8 @@ export async function findTruncatedInStorage(
   return undefined;
 }
 
-function clipped(runs: readonly EpochRun[], from: number, to: number): EpochRun[] {
+/** The parts of the runs between these offsets. */
+export function clipped(runs: readonly EpochRun[], from: number, to: number): EpochRun[] {
   return runs
     .map((run) => ({ ...run, fromOffset: Math.max(run.fromOffset, from), toOffset: Math.min(run.toOffset, to) }))
     .filter(({ fromOffset, toOffset }) => fromOffset < toOffset);
