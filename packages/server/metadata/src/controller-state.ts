@@ -28,7 +28,7 @@ export interface HealingMoveImage {
   readonly partition: number;
   /** A broker is gone, a disk is filling up, a rack or machine has become available, or a broker is nearly empty. */
   readonly reason: 'gone' | 'disk' | 'spread' | 'fill';
-  /** Empty if the move only adds replicas to an internal topic. */
+  /** Empty if the move only adds replicas to an internal topic. Both lists are empty if it only reorders replicas. */
   readonly from: readonly number[];
   readonly to: readonly number[];
   /** The size of the log, or 0 if it is unknown. */
@@ -41,6 +41,8 @@ export interface HealingMoves {
   readonly moves: readonly HealingMoveImage[];
   /** Brokers that were nearly empty, and do not have their share yet. */
   readonly filling: readonly number[];
+  /** A spread or fill move has started, and the preferred leaders have not been evened out since. */
+  readonly isBalancingLeaders?: boolean;
   /** The ids of internal topics that receive replicas, and whose min.insync.replicas is raised afterwards. */
   readonly growing?: readonly string[];
 }

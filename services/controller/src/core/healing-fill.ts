@@ -45,19 +45,9 @@ export class FillMoves {
     return undefined;
   }
 
-  /** The replicas after the move. If the preferred leader leaves, a broker that leads too little succeeds it. */
-  targetOf({ partitionRef, from, to }: FillMove): readonly number[] {
-    const { replicas } = partitionRef.partition;
-    const target = replicas.map((id) => (id === from ? to : id));
-    if (from !== replicas[0]) return target;
-    const surplusOf = (id: number): number => this.#surplusOf(id, replicas.length);
-    const leader = target.reduce((best, id) => (surplusOf(id) + replicas.length <= surplusOf(best) ? id : best));
-    return [leader, ...target.filter((id) => id !== leader)];
-  }
-
-  /** Zero if the broker leads one of every `factor` partitions that it has. Each further leadership adds `factor`. */
-  #surplusOf(id: number, factor: number): number {
-    return this.layout.leadersOf(id) * factor - this.layout.countOf(id);
+  /** The share of its partitions that the broker leads. */
+  #leaderShareOf(id: number): number {
+    return this.layout.leadersOf(id) / Math.max(1, this.layout.countOf(id));
   }
 
   #moveFor(to: number, underfilled: readonly number[]): FillMove | undefined {
@@ -110,11 +100,9 @@ export class FillMoves {
     let best: { readonly move: FillMove; readonly rank: readonly number[] } | undefined;
     for (const partitionRef of partitions) {
       const { replicas } = partitionRef.partition;
-      const surplusOf = (id: number): number => this.#surplusOf(id, replicas.length);
       for (const from of replicas) {
         if (!donors.has(from)) continue;
-        const least = Math.min(surplusOf(to), ...replicas.filter((id) => id !== from).map(surplusOf));
-        const hasSpareLeaders = surplusOf(from) - least >= replicas.length - 1;
+        const hasSpareLeaders = this.#leaderShareOf(from) > this.#leaderShareOf(to);
         const upsetsLeaders = (from === replicas[0]) !== hasSpareLeaders;
         const rank = [-layout.countOf(from), Number(upsetsLeaders), held.get(partitionRef.topic.id) ?? 0];
         if (best !== undefined && compareRanks(rank, best.rank) >= 0) continue;

@@ -2,7 +2,7 @@
  * Self-healing: decides which reassignments the controller starts by itself. One step ends the moves that have finished
  * and starts a few new ones, for these reasons in this order: a broker is gone or a replica stays offline, a disk is
  * filling up, an internal topic lacks replicas, replicas could be spread across more machines or racks, a broker is
- * nearly empty.
+ * nearly empty. After the last three kinds, it reorders replicas to even out the preferred leaders (healing-leaders.ts).
  * A step reads the image's index, and searches only a part of a large cluster (healing-scan.ts).
  * Manual: docs/self-healing.md.
  *
@@ -31,6 +31,7 @@ import { FillMoves } from './healing-fill.js';
 import { moveKey } from './healing-history.js';
 import type { HealingHistory } from './healing-history.js';
 import { departureKey, HealingLayout, keyOf, usageOf } from './healing-layout.js';
+import { LeaderChanges } from './healing-leaders.js';
 import type { HealingRules } from './healing-rules.js';
 import { lacksReplicas } from './internal-topic-goals.js';
 import type { TopicGoal } from './internal-topic-goals.js';
@@ -90,6 +91,7 @@ class Step {
   readonly #problems: string[] = [];
   /** The targets that this step has set, by partition. */
   readonly #targets = new Map<string, readonly number[]>();
+  #isBalancingLeaders: boolean;
 
   constructor(
     private readonly image: MetadataImage,
@@ -100,7 +102,8 @@ class Step {
     this.#manual = new ManualPlacements(image);
     this.#scans = input.isPreview === true ? history.scans.copy() : history.scans;
     this.#elections = new PartitionElections(image, defaults);
-    const { moves, filling, growing = [] } = healingMovesOf(image);
+    const { moves, filling, growing = [], isBalancingLeaders = false } = healingMovesOf(image);
+    this.#isBalancingLeaders = isBalancingLeaders;
     this.#growing = new Set(growing.filter((id) => image.topics.withId(id) !== undefined));
     this.#filling = new Set(filling);
     for (const move of moves) {
@@ -130,6 +133,7 @@ class Step {
         }
         this.#spread();
         this.#fill();
+        if (this.#isBalancingLeaders && this.#moves.size === 0) this.#balanceLeaders();
       }
     } else this.#reportLongHold(hold);
     this.#reportSlowMoves();
@@ -422,23 +426,40 @@ class Step {
   #fill(): void {
     const layout = this.#layout;
     const ids = layout.open.map(({ id }) => id);
+    const meanOf = (brokers: typeof layout.open): number =>
+      brokers.reduce((sum, { id }) => sum + layout.countOf(id), 0) / brokers.length;
     let scanned: readonly PartitionAt[] | undefined;
     const candidates = () => (scanned ??= [...this.#scans.fill.partitions(this.#movableTopics())]);
     const moves = new FillMoves(this.image, layout, candidates, (partitionRef) => this.#isIdle(partitionRef));
     for (;;) {
-      const counts = ids.map((id) => layout.countOf(id));
-      const mean = counts.reduce((sum, count) => sum + count, 0) / ids.length;
-      const most = Math.max(...counts);
-      const isUnderfilled = (id: number, share: number): boolean =>
-        layout.countOf(id) < share * mean && layout.countOf(id) + 2 <= most;
-      for (const id of this.#filling)
-        if (!ids.includes(id) || !isUnderfilled(id, 1 - FILL_TOLERANCE)) this.#filling.delete(id);
-      const underfilled = ids.filter((id) => this.#filling.has(id) || isUnderfilled(id, NEARLY_EMPTY));
+      const mean = meanOf(layout.open);
+      const most = Math.max(...ids.map((id) => layout.countOf(id)));
+      const isBelow = (id: number, goal: number): boolean =>
+        layout.countOf(id) < goal && layout.countOf(id) + 2 <= most;
+      for (const id of this.#filling) {
+        // The brokers of a small rack hold more than the mean, because each partition needs a replica there.
+        const rack = layout.open.filter((broker) => broker.rack === this.image.brokers.get(id)?.rack);
+        if (!ids.includes(id) || !isBelow(id, (1 - FILL_TOLERANCE) * Math.max(mean, meanOf(rack))))
+          this.#filling.delete(id);
+      }
+      const underfilled = ids.filter((id) => this.#filling.has(id) || isBelow(id, NEARLY_EMPTY * mean));
       const move = this.#hasSlot() ? moves.next(underfilled) : undefined;
       if (move === undefined) return;
       if (underfilled.includes(move.to)) this.#filling.add(move.to);
-      this.#start(move.partitionRef, moves.targetOf(move), 'fill');
+      this.#start(move.partitionRef, replaceReplica(move.partitionRef, move.from, move.to), 'fill');
     }
+  }
+
+  /** Runs only after spread and fill moves, so that a settled cluster keeps the leaders that an operator has chosen. */
+  #balanceLeaders(): void {
+    const changes = new LeaderChanges(this.#movableTopics(), this.#layout, (one) => this.#isIdle(one));
+    while (this.#hasSlot()) {
+      const change = changes.next();
+      if (change === undefined) break;
+      const { partitionRef, to } = change;
+      this.#start(partitionRef, [to, ...partitionRef.partition.replicas.filter((id) => id !== to)], 'fill');
+    }
+    this.#isBalancingLeaders = this.#started.length > 0;
   }
 
   #start(partitionRef: PartitionAt, target: readonly number[], reason: HealingMoveImage['reason']): void {
@@ -459,6 +480,7 @@ class Step {
     this.#records.push(...from.map((id) => stateRecord(departureKey(partitionRef, id), '')), record);
     this.#moves.set(keyOf(partitionRef), move);
     this.#started.push(move);
+    if (reason === 'spread' || reason === 'fill') this.#isBalancingLeaders = true;
     this.#layout.retarget(targetOf(partitionRef.partition), target);
     this.#layout.reserve(move);
   }
@@ -475,13 +497,14 @@ class Step {
     const { controllerState } = this.image;
     const [moves, filling, growing] = [[...this.#moves.values()], [...this.#filling], [...this.#growing]];
     const text =
-      moves.length + filling.length + growing.length === 0
+      moves.length + filling.length + growing.length === 0 && !this.#isBalancingLeaders
         ? undefined
         : JSON.stringify({
             bytesPerSecond: rules.bytesPerSecond(),
             moves,
             filling,
             ...(growing.length > 0 && { growing }),
+            ...(this.#isBalancingLeaders && { isBalancingLeaders: true }),
           });
     const expired = history.departuresUntil(nowMs - rules.returnAfterMs()).filter((key) => controllerState.has(key));
     return [

@@ -142,7 +142,10 @@ function describeMove(image: MetadataImage, move: HealingMoveImage, ageMs: numbe
       from.length === 0
         ? 'adds the missing replicas of an internal topic'
         : 'spreads the replicas across more racks or machines',
-    fill: `broker ${to.join()} has less than its share of replicas`,
+    fill:
+      to.length === 0
+        ? 'changes the preferred leader to even out leaders'
+        : `broker ${to.join()} has less than its share of replicas`,
   };
   const topic = image.topics.withId(topicId)?.name ?? topicId;
   return { topic, partition, from: [...from], to: [...to], reason: reasons[move.reason], ageMs: Math.round(ageMs) };
