@@ -5,7 +5,7 @@ import hashlib
 import itertools
 import json
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
 from typing import Annotated, Any, Generic, Literal, NamedTuple, TypeVar
 
@@ -255,6 +255,26 @@ def test_a_class_may_convert_a_field_without_an_inverse(codec_for: Format, name:
     value, expected = ONE_WAY[name]
     codec = codec_for(type(value), value)
     assert codec_for(dict, expected).decode(codec.encode(value), codec.source().text) == expected
+
+
+HEX = Annotated[bytes, PlainSerializer(lambda one: one.hex(), return_type=str)]
+
+
+def test_a_serializer_may_convert_bytes_without_an_inverse() -> None:
+    value = model(key=(HEX, ..., b"ann"), others=(list[HEX], ..., [b"bo"]))
+    assert json.loads(JsonCodec(type(value)).encode(value)) == {"key": "616e6e", "others": ["626f"]}
+
+
+def test_a_serializer_of_bytes_needs_a_return_type() -> None:
+    value = model(key=(Annotated[bytes, PlainSerializer(lambda one: one.hex())], ..., b"ann"))
+    with pytest.raises(ValueError, match="declare its return type"):
+        JsonCodec(type(value)).encode(value)
+
+
+def test_the_serializer_of_one_field_does_not_excuse_the_bytes_of_another() -> None:
+    value = model(key=(HEX, ..., b"ann"), other=(Sequence[Any], ..., [b"bo"]))
+    with pytest.raises(ValueError, match=r"other\[0\] has bytes"):
+        JsonCodec(type(value)).encode(value)
 
 
 @formats

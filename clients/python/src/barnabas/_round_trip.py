@@ -41,6 +41,13 @@ class RoundTrip:
             for one in layout.fields
             if any(map(_is_duck_typed, nodes_in(one.node)))
         }
+        reshaped = {node["cls"] for node in adapter.of_type("model") if _has_custom_serializer(node)}
+        self._converted = {
+            id(one)
+            for kind, layout in adapter.layouts.items()
+            for one in layout.fields
+            if kind in reshaped or any(map(_has_custom_serializer, nodes_in(one.node)))
+        }
         self.is_needed = (
             self._is_polymorphic
             or adapter.rewrites_input
@@ -50,22 +57,24 @@ class RoundTrip:
         )
         """Whether the class itself can lose a value, apart from the format."""
 
-    def check(self, sent: Any, received: Any, path: str = "value", is_duck_typed: bool = False) -> None:
+    def check(self, sent: Any, received: Any, path: str = "value", field: Field | None = None) -> None:
         """Compares a value with what its class reads. `received` is None if the class cannot read it."""
+        if isinstance(sent, bytes) and id(field) in self._converted:
+            return
         if self._is_json:
             self._check_json_scalar(sent, received, path)
         if type(sent) in (str, int, float, bool) or sent is None:
             return
         if (own := members(sent)) is not None:
-            self._check_instance(sent, own, received, path, is_duck_typed)
+            self._check_instance(sent, own, received, path, field)
         elif isinstance(sent, dict):
             for key, one in sent.items():
                 other = received.get(key) if isinstance(received, dict) else None
-                self.check(one, other, f"{path}.{key}", is_duck_typed)
+                self.check(one, other, f"{path}.{key}", field)
         elif isinstance(sent, list | tuple | set | frozenset):
             is_aligned = isinstance(received, list | tuple) and len(received) == len(sent)
             for index, one in enumerate(sent):
-                self.check(one, received[index] if is_aligned else None, f"{path}[{index}]", is_duck_typed)
+                self.check(one, received[index] if is_aligned else None, f"{path}[{index}]", field)
 
     def _check_json_scalar(self, sent: Any, received: Any, path: str) -> None:
         if isinstance(sent, str) and isinstance(received, bytes):
@@ -78,7 +87,9 @@ class RoundTrip:
         elif isinstance(sent, bytes) and isinstance(received, str):
             raise ValueError(f"{path} has bytes, but would be read as text. Declare it as bytes")
         elif isinstance(sent, bytes) and isinstance(received, bytes) and sent != received:
-            raise ValueError(f"{path} would be read as other bytes")
+            raise ValueError(
+                f"{path} would be read as other bytes. If a serializer converts it, declare its return type"
+            )
         elif isinstance(sent, enum.Enum) and isinstance(received, enum.Enum) and type(sent) is not type(received):
             raise _other_class(sent, received, path)
         elif self._has_functions:  # They may convert a time.
@@ -97,8 +108,8 @@ class RoundTrip:
         kinds = {type(received), _origin(received)}
         return _origin(sent) in kinds or not kinds.isdisjoint(self._adapter.lineage(type(sent)))
 
-    def _check_instance(self, sent: Any, own: dict[str, Any], received: Any, path: str, is_duck_typed: bool) -> None:
-        other = members(received)
+    def _check_instance(self, sent: Any, own: dict[str, Any], received: Any, path: str, outer: Field | None) -> None:
+        other, is_duck_typed = members(received), id(outer) in self._duck_typed
         if other is not None and self._is_json and not self._may_be_read_as(sent, received):
             raise _other_class(sent, received, path)
         if other is not None and (is_duck_typed or self._is_polymorphic) and own.keys() - other.keys():
@@ -106,7 +117,7 @@ class RoundTrip:
         kinds = type(sent if other is None else received).__mro__
         layout = next((self._adapter.layouts[one] for one in kinds if one in self._adapter.layouts), None)
         if layout is None or (other is None and received is not None):  # A root model, or an instance in Any.
-            self.check(own, received if other is None else other, path, is_duck_typed)
+            self.check(own, received if other is None else other, path, outer)
             return
         extras = getattr(sent, "__pydantic_extra__", None) or {}
         if hidden := extras.keys() & layout.keys:
@@ -126,7 +137,7 @@ class RoundTrip:
                 continue
             if other is not None and id(field) in self._fragile and one != back:
                 raise ValueError(f"{path}.{field.name} would be read as another value. Give each field its own alias")
-            self.check(one, back, place, id(field) in self._duck_typed)
+            self.check(one, back, place, field)
 
 
 def _is_naive(value: Any) -> bool:
@@ -135,6 +146,13 @@ def _is_naive(value: Any) -> bool:
 
 def _has_serializer(node: Node) -> bool:
     return isinstance(node.get("serialization"), dict) and "function" in node["serialization"]
+
+
+def _has_custom_serializer(node: Node) -> bool:
+    """Excludes pydantic's own serializers, and those without a return type, whose text would be written as base64."""
+    if not _has_serializer(node) or "return_schema" not in node["serialization"]:
+        return False
+    return str(getattr(node["serialization"]["function"], "__module__", "")).partition(".")[0] != "pydantic"
 
 
 def _is_duck_typed(node: Node) -> bool:
