@@ -56,6 +56,17 @@ test('programs share a cache, which survives a copy of the files and follows a f
   expect(load('packages/a.js')).toEqual(['moved', 1]);
 });
 
+test('an import expression works on the last line of a comment, where SWC puts it', () => {
+  write('packages/lazy.js', `exports.name = 'lazy';`);
+  write('packages/one-line.js', `/** Doc. */ const code = ()=>import('./lazy.js');\nmodule.exports = code;`);
+  write('packages/two-lines.js', `/**\n * Doc.\n */ const code = ()=>import('./lazy.js');\nmodule.exports = code;`);
+  const program = `const [file, root, name] = process.argv.slice(1);
+    const loader = new (require(file).ModuleLoader)(root, root + '/cache/comments');
+    loader.load(root + '/packages/' + name)().then(({ name }) => console.log(name));`;
+  for (const name of ['one-line.js', 'two-lines.js'])
+    expect(node(program, distOf('process/module-loader.js'), root, name)).toBe('lazy\n');
+});
+
 test('a cache that is damaged or truncated at any place is not used there, and is rebuilt', () => {
   write('damaged/main.js', `module.exports = require('./text.js') + '!';`);
   write('damaged/text.js', `module.exports = 'intact';`);

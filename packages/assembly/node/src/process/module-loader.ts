@@ -17,8 +17,8 @@ interface CompiledModule extends Omit<CachedModule, 'bytecode'> {
   readonly script: Script;
 }
 
-/** An import expression, other than a type in a comment. */
-const DYNAMIC_IMPORT = /^(?!\s*(?:\/?\*|\/\/)).*\bimport\(/m;
+/** An import expression, other than a type in a comment. SWC puts code on the last line of the comment before it. */
+const DYNAMIC_IMPORT = /(?:^(?!\s*(?:\/?\*|\/\/))|\*\/).*\bimport\(/m;
 /** Parts of the module system that this loader does not provide. */
 const UNSUPPORTED = /\bmodule\.(?:require|paths|parent|children)\b|\brequire\.(?:extensions|resolve\.paths)\b/;
 
