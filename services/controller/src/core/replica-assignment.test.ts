@@ -23,18 +23,19 @@ const mostPeers = () => Math.max(...[...core.image.brokers.keys()].map(peersOf))
 const createOrders = () => core.createTopic('orders', { partitions: 240, replicationFactor: 3 });
 const decommission = (id: number) => core.run(decommissionBroker(core.image, id, core.settings));
 
-/** Runs self-healing until it starts nothing more. Returns the number of moves. */
-function healFully(): number {
+/** Runs self-healing until it starts nothing more. A move that only reorders replicas copies none. */
+function healFully(): { moves: number; copies: number } {
   const [history, rules] = [new HealingHistory(), new HealingRules(DEFAULT_HEALING)];
-  for (let moves = 0; ; ) {
+  for (let moves = 0, copies = 0; ; ) {
     history.observe(core.image, core.now);
     core.now += DEFAULT_HEALING.delayMs + 1;
     const input = { history, rules, defaults: core.settings.defaults, withFailedDisks: new Set<number>() };
     const { started } = core.run(heal(core.image, { ...input, nowMs: core.now }));
-    if (started.length === 0) return moves;
+    if (started.length === 0) return { moves, copies };
     moves += started.length;
     for (const { name, partitions: all } of core.image.topics.values()) {
       for (const [number, partition] of all.entries()) {
+        copies += partition.addingReplicas.length;
         if (isReassigning(partition))
           core.alterPartition(name, number, [...partition.isr, ...partition.addingReplicas]);
       }
@@ -112,10 +113,10 @@ test.each([
   const added = IDS.slice(0, count).map((id) => 30 + id);
   createOrders();
   for (const id of added) join(id);
-  const moves = healFully();
+  const { copies } = healFully();
   const mean = 720 / (30 + added.length);
   const counts = [...IDS, ...added].map(countOf);
-  expect(moves).toBeLessThanOrEqual(1.5 * mean * added.length);
+  expect(copies).toBeLessThanOrEqual(1.5 * mean * added.length);
   expect(Math.min(...added.map(countOf))).toBeGreaterThanOrEqual(0.9 * mean);
   expect(Math.min(...counts)).toBeGreaterThanOrEqual(0.7 * mean);
   expect(Math.max(...counts)).toBeLessThanOrEqual(1.3 * mean);
@@ -126,7 +127,7 @@ test('replicas that were placed at random stay, and new topics still use the set
   const random = new SeededRandom(1);
   const lists = Array.from({ length: 300 }, () => [1, 2, 3].map((rack) => rack + 3 * random.below(10)));
   core.writeTopic('old', ...lists);
-  expect(healFully()).toBe(0);
+  expect(healFully().moves).toBe(0);
   createOrders();
   const sets = core.image.topics
     .named('orders')
