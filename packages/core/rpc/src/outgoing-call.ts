@@ -1,4 +1,5 @@
 /** A fully prepared call, independent of its transport. */
+import type { BarnabasError } from '@barnabas/protocol';
 import type { Classify, StreamEnd } from './stream-base.js';
 import type { MethodDefinition } from './types.js';
 
@@ -19,6 +20,11 @@ export interface Transport {
   unary(call: OutgoingCall, request: unknown): Promise<unknown>;
   /** `request` is absent for a bidirectional stream. Throws a BarnabasError if the call cannot start. */
   stream(call: OutgoingCall, request: unknown): StreamEnd<unknown, unknown>;
+  /**
+   * Drops the connections to the address without waiting for the peer. Their calls fail with `error`, and the next call
+   * connects again. Absent if the peer cannot disappear unnoticed.
+   */
+  disconnect?(error: BarnabasError): void;
 }
 
 export interface TransportFinder {
