@@ -12,6 +12,7 @@ export {
 } from './call-errors.js';
 export { routesOf } from './dispatch.js';
 export type { DispatchOptions, Route } from './dispatch.js';
+export { hasHeartbeats, MISSED_INTERVALS } from './grpc/heartbeats.js';
 export { isWriteStream } from './memory/method-classes.js';
 export { encodedCost } from './memory/request-cost.js';
 export { ResponseMemory } from './memory/response-memory.js';

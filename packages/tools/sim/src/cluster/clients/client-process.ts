@@ -5,6 +5,7 @@ import { noMetrics } from '@barnabas/common';
 import { createConnector } from '@barnabas/rpc';
 import type { Connector } from '@barnabas/rpc';
 import { Scope } from '../../kernel/scheduler.js';
+import type { ChannelLimits } from '../network/channel.js';
 import type { Host } from '../network/host.js';
 import { simulatedLogger } from '../nodes/simulated-logger.js';
 import type { ClusterEnvironment } from '../environment.js';
@@ -21,6 +22,8 @@ export class ClientProcess {
     private readonly env: ClusterEnvironment,
     /** The machine's name. */
     readonly name: string,
+    /** By default the client bootstraps from all brokers, and has short timeouts. */
+    settings?: { readonly options: ClientOptions; readonly limits: ChannelLimits },
   ) {
     const { scheduler, rng, network, plan } = env;
     this.scope = new Scope(scheduler, name);
@@ -28,18 +31,23 @@ export class ClientProcess {
     const logger = simulatedLogger(env, name);
     const connector = createConnector({
       clientId: name,
-      local: network.from(this.#host, this.scope),
+      local: network.from(this.#host, this.scope, settings?.limits),
       logger,
       onFault: (fault) => env.fail(fault),
     });
     this.connector = connector;
     this.options = {
-      bootstrap: Array.from({ length: plan.brokers }, (_, index) => `${env.namePrefix ?? ''}broker-${index + 1}:7700`),
+      ...(settings?.options ?? {
+        bootstrap: Array.from(
+          { length: plan.brokers },
+          (_, index) => `${env.namePrefix ?? ''}broker-${index + 1}:7700`,
+        ),
+        requestTimeoutMs: 2000,
+        defaultApiTimeoutMs: 10_000,
+        socketConnectionSetupTimeoutMs: 2000,
+      }),
       connector,
       environment: { clock: scheduler.clock(), timers: this.scope, random: rng, logger, metrics: noMetrics },
-      requestTimeoutMs: 2000,
-      defaultApiTimeoutMs: 10_000,
-      socketConnectionSetupTimeoutMs: 2000,
     };
     this.client = new BarnabasClient(this.options);
   }

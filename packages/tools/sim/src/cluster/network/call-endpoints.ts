@@ -62,8 +62,8 @@ abstract class SimulatedEnd extends StreamEnd<unknown, unknown> {
   }
 
   /** Called when this end detects that the connection is dead. */
-  lost(): void {
-    this.parts.scope.whenRunning(() => this.conclude(unreachablePeer()));
+  lost(error = unreachablePeer()): void {
+    this.parts.scope.whenRunning(() => this.conclude(error));
   }
 
   drained(): void {

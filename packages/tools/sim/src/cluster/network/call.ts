@@ -84,6 +84,10 @@ export class Call {
     this.toServer.push({ kind: 'open', bytes: requestStream ? undefined : requestType.encode(request).finish() });
   }
 
+  get isClientOver(): boolean {
+    return this.#isClientOver;
+  }
+
   /** Rejects the call because the server's process is dead or never existed. */
   reject(): void {
     this.toClient.abort('reset');

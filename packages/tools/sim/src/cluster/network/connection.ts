@@ -4,11 +4,11 @@
  * arrive in the meantime.
  */
 import type { MemoryAccount, MemoryBudget } from '@barnabas/common';
+import type { BarnabasError } from '@barnabas/protocol';
 import type { OutgoingCall } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
 import { Call } from './call.js';
 import type { CallOptions, Listener } from './call.js';
-import type { ClientEnd } from './call-endpoints.js';
 import type { Host } from './host.js';
 
 /** How a process ends, as its peers see it. */
@@ -26,6 +26,8 @@ export class Connection {
   /** Set when the first packet arrives. */
   #server: Listener | undefined;
   #account: MemoryAccount | undefined;
+  /** The server's address, or undefined during the handshake. */
+  #address: number | undefined;
 
   constructor(
     readonly client: { readonly host: Host; readonly scope: Scope },
@@ -34,6 +36,22 @@ export class Connection {
     /** Called when data is sent to a machine without power, so that the connection will never get a response. */
     private readonly onLost: () => void,
   ) {}
+
+  /** Whether the client waits for a call. */
+  get hasCalls(): boolean {
+    return [...this.#calls].some(({ isClientOver }) => !isClientOver);
+  }
+
+  /** Whether the machine to which the connection was made has no power, or has been replaced. */
+  get isServerGone(): boolean {
+    return this.serverHost.isOff || this.#address !== this.serverHost.address;
+  }
+
+  /** Completes the handshake. Calls wait until then. */
+  establish(): void {
+    this.#address = this.serverHost.address;
+    for (const call of this.#calls) call.toServer.resume();
+  }
 
   /** Whether new calls may use the connection. */
   get isUsable(): boolean {
@@ -52,7 +70,7 @@ export class Connection {
     return this.#broken.has(side);
   }
 
-  open(outgoing: OutgoingCall, request: unknown): ClientEnd {
+  open(outgoing: OutgoingCall, request: unknown): Call {
     const { host, scope } = this.client;
     const parts: CallOptions = {
       ...this.parts,
@@ -66,17 +84,18 @@ export class Connection {
     };
     const call: Call = new Call(outgoing, parts, request);
     this.#calls.add(call);
-    return call.client;
+    if (this.#address === undefined) call.toServer.pause();
+    return call;
   }
 
-  /** Makes this side consider the connection dead. */
-  breakSide(side: Side): void {
+  /** Makes this side consider the connection dead. The client's calls fail with `error`, if it is given. */
+  breakSide(side: Side, error?: BarnabasError): void {
     if (this.#broken.has(side)) return;
     this.#broken.add(side);
     if (side === 'server') this.#account?.close();
     for (const call of this.#calls) {
       if (side === 'client') {
-        call.client.lost();
+        call.client.lost(error);
         call.toServer.abort('reset');
       } else {
         call.server?.lost();
@@ -102,8 +121,9 @@ export class Connection {
   }
 
   #atServer(): Listener | 'rejected' | 'unreachable' {
-    const { listener, isOff } = this.serverHost;
-    if (isOff) {
+    const { listener } = this.serverHost;
+    if (this.#address === undefined) return 'unreachable';
+    if (this.isServerGone) {
       this.#broken.add('server');
       if (!this.#broken.has('client')) this.onLost();
       return 'unreachable';

@@ -5,6 +5,8 @@ export class Host {
   listener: Listener | undefined;
   /** Whether the machine has no power, so that not even its operating system responds. */
   isOff = false;
+  /** Changes when the host is replaced under the same name. Packets to an earlier address are dropped silently. */
+  address = 0;
 
   constructor(readonly name: string) {}
 }

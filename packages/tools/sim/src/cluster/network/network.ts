@@ -6,12 +6,15 @@
  */
 import { present } from '@barnabas/common';
 import type { Logger, MemoryBudget } from '@barnabas/common';
+import type { BarnabasError } from '@barnabas/protocol';
 import type { ServiceRegistration } from '@barnabas/rpc';
 import { cancelledByCaller, routesOf } from '@barnabas/rpc/transport';
 import type { OutgoingCall, StreamEnd, Transport, TransportFinder } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
 import type { Simulation } from '../../kernel/simulation.js';
 import type { Envelope } from './call.js';
+import { Channel, NODE_LIMITS } from './channel.js';
+import type { ChannelLimits } from './channel.js';
 import { Connection } from './connection.js';
 import type { ExitKind, Side } from './connection.js';
 import { Host } from './host.js';
@@ -21,11 +24,15 @@ import type { LinkPlan } from './links.js';
 export interface NetworkPlan extends LinkPlan {
   /** The minimum and maximum time for a side to detect that its peer is unreachable. */
   readonly keepaliveMs: readonly [min: number, max: number];
+  /** Whether clients connect and detect silence as the gRPC transport does (channel.ts). `keepaliveMs` is then for servers. */
+  readonly hasGrpcTimeouts?: boolean;
   readonly fullAtBytes: number;
 }
 
 export class Network {
   readonly links: Links;
+  /** The endpoints of each name that balances connections, as a Kubernetes Service does. Needs `hasGrpcTimeouts`. */
+  readonly services = new Map<string, readonly Host[]>();
   readonly #hosts = new Map<string, Host>();
   #connections: Connection[] = [];
 
@@ -56,8 +63,15 @@ export class Network {
   }
 
   /** The transports from one process to all others, for its connector. */
-  from(host: Host, scope: Scope): TransportFinder {
-    return { find: (address) => this.#transport(host, scope, address) };
+  from(host: Host, scope: Scope, limits: ChannelLimits = NODE_LIMITS): TransportFinder {
+    const transports = new Map<string, Transport>();
+    return {
+      find: (address) => {
+        const transport = transports.get(address) ?? transportOf(this.#channel(host, scope, address, limits));
+        transports.set(address, transport);
+        return transport;
+      },
+    };
   }
 
   /** Called when a process has died. */
@@ -109,29 +123,33 @@ export class Network {
     this.#pruneConnections();
   }
 
-  #transport(host: Host, scope: Scope, address: string): Transport {
-    const stream = (call: OutgoingCall, request: unknown): StreamEnd<unknown, unknown> => {
-      if (call.signal?.aborted === true) throw cancelledByCaller();
-      return this.#connection(host, scope, this.host(hostOf(address))).open(call, request);
+  #channel(host: Host, scope: Scope, address: string, limits: ChannelLimits): Pick<Channel, 'open' | 'disconnect'> {
+    const name = hostOf(address);
+    if (this.plan.hasGrpcTimeouts === true) {
+      const resolve = (): Host => this.sim.rng.pick(this.services.get(name) ?? [this.host(name)]);
+      return new Channel(address, limits, {
+        scope,
+        links: this.links,
+        connect: () => this.#connect(host, scope, resolve()),
+        isSilent: (connection) => this.#isSilent(connection, 'client'),
+      });
+    }
+    const serverHost = this.host(name);
+    const current = (): Connection | undefined =>
+      this.#connections.find((one) => one.client.scope === scope && one.serverHost === serverHost && one.isUsable);
+    const connect = (): Connection => {
+      const connection = this.#connect(host, scope, serverHost);
+      connection.establish();
+      this.#watch(connection, 'client');
+      return connection;
     };
     return {
-      stream,
-      unary: (call, request) =>
-        new Promise((resolve, reject) => {
-          let response: unknown;
-          stream(call, request).handle({
-            onMessage: (message) => (response = message),
-            onClose: (error) => (error === undefined ? resolve(present(response, 'a response')) : reject(error)),
-          });
-        }),
+      open: (call, request) => (current() ?? connect()).open(call, request).client,
+      disconnect: (error) => current()?.breakSide('client', error),
     };
   }
 
-  #connection(host: Host, scope: Scope, serverHost: Host): Connection {
-    const existing = this.#connections.find(
-      (connection) => connection.client.scope === scope && connection.serverHost === serverHost && connection.isUsable,
-    );
-    if (existing !== undefined) return existing;
+  #connect(host: Host, scope: Scope, serverHost: Host): Connection {
     const { sim, links, onReceive, plan } = this;
     const pipe = { scheduler: sim.scheduler, rng: sim.rng, links, fullAtBytes: plan.fullAtBytes };
     const connection: Connection = new Connection(
@@ -141,7 +159,6 @@ export class Network {
       () => this.#watch(connection, 'client'),
     );
     this.#connections.push(connection);
-    this.#watch(connection, 'client');
     return connection;
   }
 
@@ -157,6 +174,7 @@ export class Network {
 
   /** After the keepalive timeout, this side detects that its peer is unreachable, if that is still the case. */
   #watch(connection: Connection, side: Side): void {
+    if (side === 'client' && this.plan.hasGrpcTimeouts === true) return;
     if (connection.isBroken(side) || !this.#isSilent(connection, side)) return;
     const { scheduler, rng } = this.sim;
     const [min, max] = this.plan.keepaliveMs;
@@ -173,13 +191,32 @@ export class Network {
     const other: Side = side === 'client' ? 'server' : 'client';
     const target = client.host.name;
     const here = serverHost.name;
-    const isOff = side === 'client' ? serverHost.isOff : client.host.isOff;
+    const isOff = side === 'client' ? connection.isServerGone : client.host.isOff;
     return isOff || connection.isBroken(other) || this.links.isCut(target, here) || this.links.isCut(here, target);
   }
 
   #pruneConnections(): void {
     this.#connections = this.#connections.filter(({ isOver }) => !isOver);
   }
+}
+
+function transportOf(channel: Pick<Channel, 'open' | 'disconnect'>): Transport {
+  const stream = (call: OutgoingCall, request: unknown): StreamEnd<unknown, unknown> => {
+    if (call.signal?.aborted === true) throw cancelledByCaller();
+    return channel.open(call, request);
+  };
+  return {
+    stream,
+    unary: (call, request) =>
+      new Promise((resolve, reject) => {
+        let response: unknown;
+        stream(call, request).handle({
+          onMessage: (message) => (response = message),
+          onClose: (error) => (error === undefined ? resolve(present(response, 'a response')) : reject(error)),
+        });
+      }),
+    disconnect: (error: BarnabasError) => channel.disconnect(error),
+  };
 }
 
 function hostOf(address: string): string {
