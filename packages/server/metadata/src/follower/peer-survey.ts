@@ -22,14 +22,18 @@ export interface PeerSurveyOptions {
   readonly clock: Clock;
 }
 
-/** `absent`: its name does not resolve, or nothing accepts connections there. `silent`: any other failure. */
-export type ControllerContact = 'responding' | 'absent' | 'silent';
+/**
+ * `absent`: its name does not resolve, or its machine refuses connections, so it is not running. `silent`: any other
+ * failure, so it may be running out of reach.
+ */
+export type Contact = 'responding' | 'absent' | 'silent';
 
 export interface PeerReports {
-  readonly controllers: readonly ControllerContact[];
-  /** Whether this node's metadata has an unfenced broker other than itself. */
-  readonly hasPeers: boolean;
-  /** The responses of other brokers. */
+  /** One for each voter. */
+  readonly controllers: readonly Contact[];
+  /** One for each other broker that is unfenced in this node's metadata. */
+  readonly peers: readonly Contact[];
+  /** The responses of other brokers, fenced or not. */
   readonly brokers: readonly Pick<v1.GetMetadataResponse, 'metadataOffset' | 'brokers' | 'controllerId'>[];
 }
 
@@ -37,6 +41,7 @@ const CALL = { timeoutMs: 2_000 };
 const SURVEY_INTERVAL_MS = 2_000;
 /** grpc.health.v1.HealthCheckResponse.ServingStatus */
 const NOT_SERVING = 2;
+const NO_ROUTE = /ETIMEDOUT|EHOSTUNREACH|EHOSTDOWN|ENETUNREACH/;
 
 export class PeerSurvey {
   #last: { readonly atMs: number; readonly reports: PeerReports } | undefined;
@@ -47,12 +52,12 @@ export class PeerSurvey {
   async isolation(): Promise<string | undefined> {
     const { clock, source, brokerId } = this.options;
     if (this.#last === undefined || clock.monotonic() - this.#last.atMs >= SURVEY_INTERVAL_MS) {
+      const { voters, addresses } = this.options.controllers;
       const [brokers, controllers] = await Promise.all([
         this.#askBrokers(),
-        Promise.all(this.options.controllers.addresses.map((address) => this.#contactWith(address))),
+        Promise.all((voters.length > 0 ? voters : addresses).map((address) => this.#contactWith(address))),
       ]);
-      const hasPeers = this.#peers().some(({ fenced }) => !fenced);
-      this.#last = { atMs: clock.monotonic(), reports: { brokers, controllers, hasPeers } };
+      this.#last = { atMs: clock.monotonic(), reports: { ...brokers, controllers } };
     }
     return isolationOf(this.#last.reports, source.image.offset, brokerId);
   }
@@ -67,24 +72,31 @@ export class PeerSurvey {
     return calls.length > 0 && calls.every((call) => call.status === 'fulfilled' && call.value.status === NOT_SERVING);
   }
 
-  async #contactWith(controller: ControllerAddress): Promise<ControllerContact> {
+  async #contactWith(controller: ControllerAddress): Promise<Contact> {
     const channel = this.options.toControllers.channel(formatAddress(controller));
     try {
       await channel.client(internal.ControllerServiceDefinition).describeQuorum({}, CALL);
       return 'responding';
     } catch (caught) {
-      const error = toBarnabasError(caught);
-      if (error.errorName === 'NOT_CONTROLLER') return 'responding';
-      return isConnectFailure(error) ? 'absent' : 'silent';
+      return toBarnabasError(caught).errorName === 'NOT_CONTROLLER' ? 'responding' : contactAfter(caught);
     }
   }
 
-  async #askBrokers(): Promise<v1.GetMetadataResponse[]> {
+  async #askBrokers(): Promise<Pick<PeerReports, 'brokers' | 'peers'>> {
     const request = { topics: [], allowAutoTopicCreation: false, brokersOnly: true };
-    const calls = this.#peers().map(({ channel }) =>
-      channel.client(v1.MetadataServiceDefinition).getMetadata(request, CALL),
+    const brokers: v1.GetMetadataResponse[] = [];
+    const peers: Contact[] = [];
+    const ask = async (channel: Channel): Promise<Contact> => {
+      brokers.push(await channel.client(v1.MetadataServiceDefinition).getMetadata(request, CALL));
+      return 'responding';
+    };
+    await Promise.all(
+      this.#peers().map(async ({ fenced, channel }) => {
+        const contact = await ask(channel).catch(contactAfter);
+        if (!fenced) peers.push(contact);
+      }),
     );
-    return (await Promise.allSettled(calls)).flatMap((call) => (call.status === 'fulfilled' ? [call.value] : []));
+    return { brokers, peers };
   }
 
   #peers(): { readonly fenced: boolean; readonly channel: Channel }[] {
@@ -97,8 +109,16 @@ export class PeerSurvey {
   }
 }
 
+function contactAfter(failure: unknown): Contact {
+  const error = toBarnabasError(failure);
+  return isConnectFailure(error) && !NO_ROUTE.test(error.message) ? 'absent' : 'silent';
+}
+
+const count = (contacts: readonly Contact[], kind: Contact): number => contacts.filter((one) => one === kind).length;
+
+/** Rules: docs/operations.md, "Readiness". */
 export function isolationOf(reports: PeerReports, ownOffset: number, brokerId: number | undefined): string | undefined {
-  const { controllers, hasPeers } = reports;
+  const { controllers, peers } = reports;
   const newer = reports.brokers.filter(({ metadataOffset }) => metadataOffset > ownOffset);
   if (brokerId === undefined) {
     // Newer metadata alone proves nothing: a quorum's last records may have reached only some nodes.
@@ -107,9 +127,18 @@ export function isolationOf(reports: PeerReports, ownOffset: number, brokerId: n
   } else if (newer.some(({ brokers }) => brokers.find(({ id }) => id === brokerId)?.fenced !== false)) {
     return 'other brokers report that this broker is fenced';
   }
-  if (reports.brokers.length > 0 || controllers.includes('responding')) return undefined;
-  if (hasPeers || brokerId === undefined) return 'no controller or other broker is reachable';
-  // A sole broker has no witness. It can have been fenced only if a majority of the controllers may be running.
-  const silent = controllers.filter((contact) => contact === 'silent');
-  return silent.length > controllers.length / 2 ? 'the controllers accept connections but do not respond' : undefined;
+  // No quorum can exist without these controllers, so the cluster has not continued elsewhere.
+  if (count(controllers, 'responding') > controllers.length / 2) return undefined;
+  const self = brokerId === undefined ? 0 : 1;
+  const total = peers.length + self;
+  const reached = count(peers, 'responding') + self;
+  const reason = `no controller quorum is reachable, and only ${reached} of ${total} brokers are`;
+  if (reached <= total / 2) return reason;
+  if (count(controllers, 'silent') <= controllers.length / 2) return undefined;
+  // A quorum may be running out of reach, and may have fenced every broker on this side. A sole broker has no witness.
+  if (peers.length === 0) return 'a majority of the controllers does not respond';
+  // An unready broker only blocks evictions, but unready gateways turn all clients away. So a gateway stays until a
+  // third of the brokers is silent, when nearly every partition with three replicas has stalled.
+  const silent = count(peers, 'silent');
+  return silent >= (brokerId === undefined ? total / 3 : 1) ? reason : undefined;
 }
