@@ -583,6 +583,7 @@ class Broker implements Role {
       hasUsableDisk: () =>
         this.#node?.logs.identity?.haveAllFailed !== true && this.#node?.hungDisks.report([])?.areAllHung !== true,
       isolation: async () => (this.#lifecycle.isOutOfContact ? survey.isolation() : undefined),
+      hasStaleMetadata: () => this.#lifecycle.hasStaleMetadata,
       isClusterStopping: async () => this.#controller.isLeaderless || survey.areAllBrokersStopping(),
       catchUpTimeoutMs: config['barnabas.ready.timeout.ms'],
       clock,

@@ -137,3 +137,15 @@ test('stopping the broker releases callers that wait for an in-flight heartbeat'
   expect(isReleased).toBe(true);
   expect(lifecycle.confirmLeadership()).toBeInstanceOf(Promise);
 });
+
+test('metadata that lags is stale only if heartbeats were interrupted', async () => {
+  const ahead = async () => ({ ...(await healthyResponse()), metadataOffset: 11 });
+  respond = ahead;
+  await advance(3 * INTERVAL_MS);
+  expect(lifecycle.hasStaleMetadata).toBe(false);
+  respond = () => Promise.reject(new BarnabasError('REQUEST_TIMED_OUT', 'No response'));
+  await advance(3 * INTERVAL_MS);
+  respond = ahead;
+  await advance(2 * INTERVAL_MS);
+  expect([lifecycle.isOutOfContact, lifecycle.hasStaleMetadata]).toEqual([false, true]);
+});

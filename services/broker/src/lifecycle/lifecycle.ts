@@ -92,6 +92,9 @@ export class BrokerLifecycle {
   /** The latest broker epoch since which no data has been lost, or -1 after a crash. */
   #previousEpoch = -1;
   #failingSinceMs: number | undefined;
+  #lastResponseAtMs = -Infinity;
+  /** The end of the metadata log when the broker was last fenced, or regained contact with the controller. */
+  #rejoinOffset = 0;
   #leaving = false;
   /** Set by `leave`. */
   #isQuorumLost: (() => boolean) | undefined;
@@ -133,6 +136,11 @@ export class BrokerLifecycle {
   get isOutOfContact(): boolean {
     const { clock, heartbeatIntervalMs } = this.options;
     return clock.monotonic() - (this.#failingSinceMs ?? Infinity) > LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs;
+  }
+
+  /** Whether the metadata predates an interruption, and so may wrongly show the broker as unfenced and in sync. */
+  get hasStaleMetadata(): boolean {
+    return this.options.source.image.offset < this.#rejoinOffset;
   }
 
   /** See ConfirmLeadership. */
@@ -317,7 +325,7 @@ export class BrokerLifecycle {
     this.#restores?.advanceIfDue();
     try {
       const response = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
-      this.#failingSinceMs = undefined;
+      this.#recordContact(response);
       if (response.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
       this.options.clusterClock?.update(response, sentAtMs);
       this.#restores?.advanceIfDue();
@@ -348,6 +356,15 @@ export class BrokerLifecycle {
       }
       return false;
     }
+  }
+
+  #recordContact({ fenced, metadataOffset = 0 }: internal.BrokerHeartbeatResponse): void {
+    const { clock, heartbeatIntervalMs } = this.options;
+    const nowMs = clock.monotonic();
+    const wasInterrupted = nowMs - this.#lastResponseAtMs > LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs;
+    if (fenced || wasInterrupted) this.#rejoinOffset = metadataOffset;
+    this.#lastResponseAtMs = nowMs;
+    this.#failingSinceMs = undefined;
   }
 
   /** Call after a successful heartbeat, which has located the active controller. */

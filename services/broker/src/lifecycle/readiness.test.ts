@@ -22,22 +22,31 @@ function broker(state: Partial<internal.PartitionRecord>, fenced = false, cluste
     return false;
   };
   const time = { nowMs: 0 };
+  const metadata = { isStale: false };
   const readiness = new BrokerReadiness({
     nodeId: 1,
     source: { image, waitFor },
     minIsrOf: () => 2,
     hasUsableDisk: () => true,
+    hasStaleMetadata: () => metadata.isStale,
     isolation: async () => undefined,
     isClusterStopping: async () => time.nowMs >= clusterStopsAtMs,
     catchUpTimeoutMs: 100,
     clock: { monotonic: () => time.nowMs },
     logger: silentLogger,
   });
-  return { readiness, waits, time };
+  return { readiness, waits, time, metadata };
 }
 
 test('a fenced broker is not ready', async () => {
   expect(await broker({ isr: [2, 3] }, true).readiness.check()).toEqual({ reason: 'the broker is fenced' });
+});
+
+test('a broker does not trust stale metadata that shows it in sync', async () => {
+  const { readiness, metadata } = broker({ isr: [1, 2, 3] });
+  expect(await readiness.check()).toBeUndefined();
+  metadata.isStale = true;
+  expect(await readiness.check()).toEqual({ reason: 'the broker is catching up with the metadata log' });
 });
 
 test('a lagging broker is not ready, until the timeout, if the partition cannot lose another replica', async () => {

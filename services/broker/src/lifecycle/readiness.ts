@@ -15,6 +15,7 @@ export interface ReadinessOptions {
   readonly hasUsableDisk: () => boolean;
   /** Describes how the broker is cut off from the cluster, if it is. */
   readonly isolation: () => Promise<string | undefined>;
+  readonly hasStaleMetadata: () => boolean;
   /** Whether the quorum is gone or all other brokers are stopping too, so that no replica will catch up. */
   readonly isClusterStopping: () => Promise<boolean>;
   /** barnabas.ready.timeout.ms. */
@@ -89,8 +90,9 @@ export class BrokerReadiness {
   }
 
   async #failure(): Promise<string | undefined> {
-    const { nodeId, source, hasUsableDisk, isolation } = this.options;
+    const { nodeId, source, hasUsableDisk, hasStaleMetadata, isolation } = this.options;
     if (source.image.brokers.get(nodeId)?.fenced !== false) return 'the broker is fenced';
+    if (hasStaleMetadata()) return 'the broker is catching up with the metadata log';
     return hasUsableDisk() ? isolation() : 'all log directories have failed or are hung';
   }
 
