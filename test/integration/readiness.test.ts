@@ -69,3 +69,45 @@ test('a quorum loss makes only the controllers unready, and a restarted broker w
   await broker.stop(5_000);
   await reports(await start('broker', 3, { 'barnabas.dns.cache.ms': 3_600_000 }), 'waiting for DNS caches');
 }, 120_000);
+
+test('an observer is not ready while the quorum needs its vote, and a scale-up does not wait for that', async () => {
+  const ports = await reservePorts(4);
+  const config = {
+    'cluster.id': 'Q2FzZXNDYXNlc0Nhc2VzMg',
+    'controller.quorum.bootstrap.servers': ports.map((port) => `127.0.0.1:${port}`).join(),
+  };
+  const start = async (role: 'controller' | 'gateway', name: string, own: Record<string, unknown>) => {
+    const dataDir = path.join(directory, name);
+    const node = await startNode({ roles: [role], dataDir, config: { ...config, ...own }, logger: silentLogger });
+    nodes.push(node);
+    return node;
+  };
+  const controller = (id: number, disk = 'first') =>
+    start('controller', `${disk}-${id}`, {
+      'node.id': id,
+      'controller.listeners': `CONTROLLER://127.0.0.1:${ports[id]}`,
+      'controller.http.port': 0,
+      ...(id === 0 && { 'controller.quorum.voters': `0@127.0.0.1:${ports[0]}` }),
+    });
+  await controller(0);
+  const [second, third, gateway] = await Promise.all([
+    controller(1),
+    controller(2),
+    start('gateway', 'gateway', { 'gateway.listeners': 'CLIENT://127.0.0.1:0', 'http.port': 0 }),
+  ]);
+  for (const node of [second, third]) await reports(node, '"ready"');
+  await client?.close();
+  client = new BarnabasClient({ bootstrap: [gateway.bootstrap ?? ''] });
+  const admin = client.admin();
+  for (const id of [1, 2]) await admin.addVoter({ id });
+  await reports(third, '"ready"');
+
+  await admin.removeVoter({ id: 2 });
+  await reports(third, 'barnabas quorum add-voter 2');
+  await third.stop(0);
+  const replacement = await controller(2, 'empty');
+  await reports(replacement, 'barnabas quorum add-voter 2');
+  await admin.addVoter({ id: 2 });
+  await reports(replacement, '"ready"');
+  await reports(await controller(3), '"ready"');
+}, 120_000);

@@ -31,12 +31,12 @@ import { adminService } from './handlers/admin-service.js';
 import { ADMIN_WRITES } from './handlers/admin-writes.js';
 import { controllerService } from './handlers/controller-service.js';
 import { registerMetrics } from './metrics.js';
-import { membershipOf } from './startup/membership.js';
+import { intendedRoleOf, membershipOf } from './startup/membership.js';
 import type { Policies } from './core/index.js';
 import { CustomPolicies } from './policies.js';
 import { ControllerRuntime } from './state-machine/controller-runtime.js';
 import { handOverWhileHung } from './state-machine/hung-disk-handover.js';
-import { QuorumReadiness, handOverBeforeStop } from './state-machine/readiness.js';
+import { QuorumReadiness, handOverBeforeStop, isVoter } from './state-machine/readiness.js';
 import { RecoveryFence, superseded } from './recovery/recovery-fence.js';
 import { MetadataScrubber } from './scrub/metadata-scrubber.js';
 import type { MetadataScrubberOptions } from './scrub/metadata-scrubber.js';
@@ -178,8 +178,10 @@ class ControllerRole implements Role {
 
   async checkReadiness(): Promise<NotReady | undefined> {
     if (this.#raft === undefined) return { reason: 'waiting for the other initial voters' };
-    const isHung = this.#runtime.disk?.isHung === true;
-    const reason = isHung ? 'the metadata disk is hung' : await this.#readiness.check(this.#raft.status);
+    if (this.#runtime.disk?.isHung === true) return { reason: 'the metadata disk is hung', servesClients: true };
+    const { status } = this.#raft;
+    const missingVote = this.#readiness.checkVote(status, intendedRoleOf(this.options.config));
+    const reason = (await this.#readiness.check(status)) ?? missingVote;
     return reason === undefined ? undefined : { reason, servesClients: true };
   }
 
@@ -228,7 +230,7 @@ class ControllerRole implements Role {
     if (this.options.watchesRecoveries === true) this.#fence.watch(raft, peers);
     if (isAlone(raft)) await this.#runtime.active;
     else if (part === 'observer') await this.#until(() => hasJoined(raft));
-    else if (part === undefined && !isVoter(raft)) await this.#until(() => raft.status.leaderId !== undefined);
+    else if (part === undefined && !isVoter(raft.status)) await this.#until(() => raft.status.leaderId !== undefined);
   }
 
   /** Returns undefined if the log is not empty. */
@@ -319,18 +321,14 @@ async function openMetadataLog(store: StoreFactory, directory: string): Promise<
 
 /** Whether this is the only voter, which becomes active without the votes of others. */
 function isAlone(raft: RaftNode): boolean {
-  return raft.status.voters.length === 1 && isVoter(raft);
+  return raft.status.voters.length === 1 && isVoter(raft.status);
 }
 
 /** A replacement is not ready before it votes, so that a rolling restart does not stop a second voter meanwhile. */
 function hasJoined(raft: RaftNode): boolean {
   const { nodeId, leaderId, lastIndex, voters, observers } = raft.status;
   const isReplacing = [...voters, ...observers].some(({ id }) => id === nodeId);
-  return isVoter(raft) || (leaderId !== undefined && lastIndex > 0 && !isReplacing);
-}
-
-function isVoter({ status }: RaftNode): boolean {
-  return status.voters.some(({ id, directoryId }) => id === status.nodeId && directoryId === status.directoryId);
+  return isVoter(raft.status) || (leaderId !== undefined && lastIndex > 0 && !isReplacing);
 }
 
 function raftConfigOf(config: ControllerConfig): Partial<RaftConfig> {

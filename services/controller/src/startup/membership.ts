@@ -11,6 +11,7 @@ import { randomDirectoryId } from '@barnabas/raft';
 import type { Identity, RaftOptions, Voter } from '@barnabas/raft';
 import type { BoundAddress } from '@barnabas/rpc';
 import type { ControllerConfig } from '../config.js';
+import type { IntendedRole } from '../state-machine/readiness.js';
 
 export interface MembershipFacts {
   /** The identity stored on disk, or undefined if the disk is new. */
@@ -43,6 +44,19 @@ export function membershipOf(config: ControllerConfig, { identity, bound, random
     initialVoters: isInitialVoter ? named(initialVoters, random) : [],
     bootstrapServers: servers ?? initialVoters.map((voter) => voter.endpoint),
   };
+}
+
+/**
+ * Without cluster.id, an operator formats and promotes each controller in turn, and may wait for its readiness in
+ * between. With it, as in the Helm chart, controllers join unattended.
+ */
+export function intendedRoleOf(config: ControllerConfig): IntendedRole {
+  const voters = config['controller.quorum.voters'];
+  if (voters !== null) return voters.some(({ id }) => id === config['node.id']) ? 'voter' : 'observer';
+  const [own] = config['controller.advertised.listeners'] ?? config['controller.listeners'];
+  const servers = config['controller.quorum.bootstrap.servers']?.map(formatAddress) ?? [];
+  const isListed = own !== undefined && servers.includes(formatAddress(own));
+  return isListed && config['cluster.id'] !== null ? 'member' : 'observer';
 }
 
 function votersOf(config: ControllerConfig): readonly Voter[] | undefined {
