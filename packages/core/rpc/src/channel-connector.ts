@@ -92,6 +92,10 @@ class RoutingChannel implements Channel {
     return client as ServiceClient<S>;
   }
 
+  disconnect(error: BarnabasError): void {
+    if (!this.#closed) this.#transport().disconnect?.(error);
+  }
+
   close(): void {
     if (this.#closed) return;
     this.#closed = true;

@@ -80,6 +80,8 @@ export interface ClientLimits extends Limits {
    * handshake. Default: false.
    */
   readonly hasAlternative?: (address: string) => boolean;
+  /** Other addresses that serve the same calls. A silent connection is dropped if one of them responds. Default: none. */
+  readonly alternativesOf?: (address: string) => readonly string[];
   /** Called with every new TCP connection, so that its traffic can be counted. */
   readonly onConnected?: (address: string, connection: CountedConnection) => void;
   /**
@@ -147,10 +149,12 @@ export function serverLimits(overrides: Partial<ServerLimits> = {}): ServerLimit
   return checkLimits({ ...SERVER_DEFAULTS, ...overrides });
 }
 
-export function clientLimits({ hasAlternative, onConnected, ...overrides }: Partial<ClientLimits> = {}): ClientLimits {
+export function clientLimits(given: Partial<ClientLimits> = {}): ClientLimits {
+  const { hasAlternative, alternativesOf, onConnected, ...overrides } = given;
   return {
     ...checkLimits({ ...CLIENT_DEFAULTS, ...overrides }),
     ...(hasAlternative && { hasAlternative }),
+    ...(alternativesOf && { alternativesOf }),
     ...(onConnected && { onConnected }),
   };
 }

@@ -194,6 +194,11 @@ export interface Channel {
   /** `host:port`. */
   readonly address: string;
   client<S extends ServiceDefinition>(service: S): ServiceClient<S>;
+  /**
+   * Drops the connections to a peer that is known to be lost. Their calls fail with `error`. The channel stays usable,
+   * and its next call connects again. Calls to a role in the same process are not affected.
+   */
+  disconnect?(error: BarnabasError): void;
   close(): void;
 }
 

@@ -6,6 +6,7 @@
  * Streams fill the oldest connections first, so that newer ones become empty and are closed. Unary calls are not
  * counted: they are short, and the limit leaves capacity for them.
  */
+import type { BarnabasError } from '@barnabas/protocol';
 import type { ClientLimits } from '../limits.js';
 import type { OutgoingCall } from '../outgoing-call.js';
 import type { StreamEnd } from '../stream-base.js';
@@ -27,6 +28,10 @@ export class GrpcChannelPool {
 
   close(): void {
     for (const channel of [this.#first, ...this.#extraChannels.splice(0)]) channel.close();
+  }
+
+  disconnect(error: BarnabasError): void {
+    for (const channel of [this.#first, ...this.#extraChannels]) channel.disconnect(error);
   }
 
   unary(call: OutgoingCall, request: unknown): Promise<unknown> {

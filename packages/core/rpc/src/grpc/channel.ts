@@ -5,7 +5,7 @@
  */
 import { systemTimers } from '@barnabas/common/system';
 import { BarnabasError } from '@barnabas/protocol';
-import { Client, credentials, Metadata } from '@grpc/grpc-js';
+import { Client, credentials, Metadata, status as Status } from '@grpc/grpc-js';
 import type { ChannelCredentials, ClientOptions, ServiceError } from '@grpc/grpc-js';
 import { cancelledByCaller } from '../call-errors.js';
 import { asBytes, decodeResponse, encodeMessage } from '../codec.js';
@@ -17,10 +17,12 @@ import { fromWireStatus } from '../wire-status.js';
 import { fixedChannelCredentials, renewableChannelCredentials } from '../tls/credentials.js';
 import type { ChannelTls } from '../tls/credentials.js';
 import { GrpcClientStream } from './client-stream.js';
-import { hasHeartbeats, HEARTBEAT_HEADER } from './heartbeats.js';
+import { ConnectionMonitor } from './connection-monitor.js';
+import { hasHeartbeats, HEARTBEAT_HEADER, parseInterval } from './heartbeats.js';
 import { Hedging } from './hedging.js';
-import { Dialer } from './dialer.js';
-import { DIALER_OPTION, isRefusedStream, tuneClients } from './grpc-internals.js';
+import { CONNECTION_TIMERS, Dialer } from './dialer.js';
+import { CONNECTION_OPTION, DIALER_OPTION, isRefusedStream, tuneClients } from './grpc-internals.js';
+import type { ConnectionListener } from './grpc-internals.js';
 import './disable-grpc-logging.js';
 import { ServerProfile } from './learned-server-limits.js';
 
@@ -41,23 +43,34 @@ export class GrpcChannel {
   readonly #dialer: Dialer;
   readonly #server = new ServerProfile(() => performance.now());
   readonly #hedging: Hedging | undefined;
+  /** Fails each call in flight. */
+  readonly #aborts = new Set<(error: BarnabasError) => void>();
   #openStreams = 0;
   #isClosed = false;
 
   constructor(
-    address: string,
-    tls: ClientTls | ChannelTls | undefined,
+    private readonly address: string,
+    private readonly tls: ClientTls | ChannelTls | undefined,
     private readonly limits: ClientLimits,
     private readonly onStreamClosed: () => void = () => {},
   ) {
     this.#dialer = new Dialer(address, limits);
     tuneClients();
-    this.#client = new Client(address, channelCredentials(tls), channelOptions(limits, tls, this.#dialer));
+    const onConnection: ConnectionListener = (connection) => {
+      const monitor = new ConnectionMonitor(connection, () => this.#canReplace(), CONNECTION_TIMERS);
+      return () => monitor.stop();
+    };
+    const options = {
+      ...channelOptions(limits, tls),
+      [DIALER_OPTION]: this.#dialer,
+      [CONNECTION_OPTION]: onConnection,
+    };
+    this.#client = new Client(address, channelCredentials(tls), options);
     if (limits.hedgingDelayMs === undefined) return;
     this.#hedging = new Hedging(limits.hedgingDelayMs, {
       timers: systemTimers,
       nowMs: () => performance.now(),
-      sendHealthCheck: () => this.#sendHealthCheck(),
+      sendHealthCheck: () => void this.#responds(HEALTH_CHECK_TIMEOUT_MS),
     });
   }
 
@@ -72,6 +85,11 @@ export class GrpcChannel {
     this.#dialer.close();
   }
 
+  disconnect(error: BarnabasError): void {
+    for (const abort of [...this.#aborts]) abort(error);
+    this.#dialer.disconnect(error);
+  }
+
   unary(call: OutgoingCall, request: unknown): Promise<unknown> {
     const deadline = deadlineOf(call);
     if (this.#hedging === undefined) return this.#unary(call, request, deadline);
@@ -80,9 +98,26 @@ export class GrpcChannel {
     );
   }
 
-  #sendHealthCheck(): void {
-    const deadline = Date.now() + HEALTH_CHECK_TIMEOUT_MS;
-    this.#client.makeUnaryRequest(HEALTH_CHECK_PATH, asBytes, asBytes, EMPTY, { deadline }, () => {});
+  #responds(timeoutMs: number): Promise<boolean> {
+    const deadline = Date.now() + timeoutMs;
+    return new Promise((resolve) => {
+      this.#client.makeUnaryRequest(HEALTH_CHECK_PATH, asBytes, asBytes, EMPTY, { deadline }, (error) =>
+        resolve(error?.code !== Status.UNAVAILABLE && error?.code !== Status.DEADLINE_EXCEEDED),
+      );
+    });
+  }
+
+  /** Whether a new connection to this address, or to an alternative, gets a response. */
+  #canReplace(): Promise<boolean> {
+    const addresses = this.#isClosed ? [] : [this.address, ...(this.limits.alternativesOf?.(this.address) ?? [])];
+    const probes = addresses.map(async (address) => {
+      const probe = new GrpcChannel(address, this.tls, { ...this.limits, connectTimeoutMs: PROBE_TIMEOUT_MS });
+      if (!(await probe.#responds(PROBE_TIMEOUT_MS).finally(() => probe.close()))) throw new Error('no response');
+    });
+    return Promise.any(probes).then(
+      () => true,
+      () => false,
+    );
   }
 
   #unary(call: OutgoingCall, request: unknown, deadline: SentCall['deadline']): Promise<unknown> {
@@ -98,22 +133,25 @@ export class GrpcChannel {
   }
 
   #send(call: OutgoingCall, sent: SentCall, resends: number, done: (error?: BarnabasError, response?: Buffer) => void) {
-    let cancelled = false;
-    const onAbort = () => {
-      cancelled = true;
+    let failure: BarnabasError | undefined;
+    const abort = (error: BarnabasError) => {
+      failure ??= error;
       grpcCall.cancel();
     };
+    const onAbort = () => abort(cancelledByCaller());
     const { bytes, metadata, deadline } = sent;
     const onResponse = (error: ServiceError | null, response?: Buffer) => {
       call.signal?.removeEventListener('abort', onAbort);
+      this.#aborts.delete(abort);
       if (error === null) done(undefined, response);
-      else if (cancelled) done(cancelledByCaller());
+      else if (failure !== undefined) done(failure);
       // grpc-js throws if a closed channel is used, and nothing would catch that here.
       else if (resends > 0 && !this.#isClosed && isRefusedStream(error)) this.#send(call, sent, resends - 1, done);
       else done(fromWireStatus(error));
     };
     const path = `/${call.name}`;
     const grpcCall = this.#client.makeUnaryRequest(path, asBytes, asBytes, bytes, metadata, deadline, onResponse);
+    this.#aborts.add(abort);
     call.signal?.addEventListener('abort', onAbort, { once: true });
   }
 
@@ -136,7 +174,10 @@ export class GrpcChannel {
           deadlineOf(call),
         );
     this.#openStreams += 1;
+    const abort = (error: BarnabasError) => stream.disconnect(error);
+    this.#aborts.add(abort);
     grpcCall.once('status', () => {
+      this.#aborts.delete(abort);
       this.#openStreams -= 1;
       this.onStreamClosed();
     });
@@ -149,6 +190,7 @@ export class GrpcChannel {
       call.classify,
       this.#server,
       this.#hedging,
+      parseInterval(call.headers[HEARTBEAT_HEADER] ?? '') || this.limits.heartbeatIntervalMs,
       () => call.signal?.removeEventListener('abort', onAbort),
     );
     if (call.signal?.aborted === true) onAbort();
@@ -162,6 +204,8 @@ const RESENDS = 3;
 
 const HEALTH_CHECK_PATH = '/grpc.health.v1.Health/Check';
 const HEALTH_CHECK_TIMEOUT_MS = 1_000;
+/** For a new connection and a health check on it. */
+const PROBE_TIMEOUT_MS = 1_500;
 
 interface SentCall {
   readonly bytes: Buffer;
@@ -200,16 +244,16 @@ function channelCredentials(tls: ClientTls | ChannelTls | undefined): ChannelCre
   return 'certificates' in tls ? renewableChannelCredentials(tls) : fixedChannelCredentials(tls);
 }
 
-function channelOptions(limits: ClientLimits, tls: ClientTls | ChannelTls | undefined, dialer: Dialer): ClientOptions {
+function channelOptions(limits: ClientLimits, tls: ClientTls | ChannelTls | undefined): ClientOptions {
   return {
     'grpc.max_receive_message_length': limits.maxMessageBytes,
     'grpc.max_send_message_length': -1,
     'grpc-node.flow_control_window': limits.flowControlWindowBytes,
-    // A waiting call detects a silently vanished server within 30 s. A server that is busy for less than 20 s keeps its
-    // connection.
+    // The last resort, if neither the metadata nor connection-monitor.ts ends a dead connection sooner. A server that
+    // is busy for less than 20 s keeps its connection.
     'grpc.keepalive_time_ms': 10_000,
     'grpc.keepalive_timeout_ms': 20_000,
-    [DIALER_OPTION]: dialer,
+    'grpc.keepalive_permit_without_calls': 1,
     'grpc.initial_reconnect_backoff_ms': 100,
     'grpc.max_reconnect_backoff_ms': 1_000,
     // A replaced pod has a new address under its old name.

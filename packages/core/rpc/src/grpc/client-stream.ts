@@ -37,6 +37,8 @@ export class GrpcClientStream extends GrpcStream {
     classify: Classify,
     private readonly server: ServerProfile,
     private readonly hedging: Hedging | undefined,
+    /** The interval that the call has requested. */
+    heartbeatIntervalMs: number,
     private readonly onClosed: () => void,
   ) {
     super(
@@ -65,7 +67,7 @@ export class GrpcClientStream extends GrpcStream {
     if (!server.sendsHeartbeats) return;
     this.#hasShortWait = hedging?.isActive === true;
     if (hedging !== undefined && this.#hasShortWait) this.#expectHeartbeats(hedging.delayMs, HEADER_DELAYS, undefined);
-    else this.#expectHeartbeats(limits.heartbeatIntervalMs, server.isProxy ? 1 : MISSED_INTERVALS, undefined);
+    else this.#expectHeartbeats(heartbeatIntervalMs, server.isProxy ? 1 : MISSED_INTERVALS, undefined);
   }
 
   get remainingBytes(): number {
@@ -112,6 +114,11 @@ export class GrpcClientStream extends GrpcStream {
     this.#failure ??= error;
     this.suppressEvents();
     this.call.cancel();
+  }
+
+  /** Ends the stream because its connection is being dropped. */
+  disconnect(error: BarnabasError): void {
+    this.abortStream(error);
   }
 
   protected abandon(error: BarnabasError): void {

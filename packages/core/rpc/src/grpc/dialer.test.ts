@@ -58,6 +58,15 @@ test('an address that has become silent fails early, and the retry follows DNS',
   expect([await dial(), await dial(), open()]).toEqual(['failed at 330', `${NEW} at 2090`, [OLD, NEW]]);
 });
 
+test('an attempt that a load balancer has sent to a lost machine continues on another socket', async () => {
+  const hosts: Record<string, number> = {};
+  const { dial, open } = network(hosts, async (nowMs) => {
+    if (nowMs >= 1_500) hosts[OLD] = 10;
+    return [OLD];
+  });
+  expect([await dial(), open()]).toEqual([`${OLD} at 2010`, [OLD]]);
+});
+
 test('a slow link never fails', async () => {
   const { dial } = network({ [OLD]: 2_000 }, async () => [OLD]);
   expect([await dial(), await dial()]).toEqual([`${OLD} at 2000`, `${OLD} at 4000`]);

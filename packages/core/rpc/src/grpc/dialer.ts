@@ -6,6 +6,8 @@
  *       compared only with itself
  *   D3  the attempt after a failure gets the full timeout, so a slow link still connects; no calls wait for that attempt
  *   D4  the server must also send data within the timeout, because the kernel accepts connections for a hung process
+ *   D5  an attempt opens another socket every second, because a load balancer may have sent the first to a lost machine
+ *   D6  the attempt after `disconnect` has a short timeout, because the server is probably lost
  */
 import { promises as dns } from 'node:dns';
 import { connect, isIP } from 'node:net';
@@ -22,6 +24,9 @@ const LOOKUP_INTERVAL_MS = 250;
 const HANDSHAKE_MARGIN_MS = 300;
 /** The limit for the first handshake with a node that has an alternative. */
 const FIRST_HANDSHAKE_MS = 500;
+const NEXT_SOCKET_MS = 1_000;
+/** The limit for a response from a server that was reported lost. */
+const SUSPECT_TIMEOUT_MS = 1_000;
 /** Longer than the channel's reconnect backoff. */
 const RETRY_WINDOW_MS = 5_000;
 
@@ -32,20 +37,22 @@ export interface DialerSystem {
   connect(address: TcpSocketConnectOpts): Socket;
 }
 
-const SYSTEM: DialerSystem = {
-  timers: {
-    // After a stall, the event loop must poll the sockets before a timeout counts.
-    after(ms, callback) {
-      let immediate: NodeJS.Immediate | undefined;
-      const timeout = setTimeout(() => (immediate = setImmediate(callback)), cappedDelay(ms)).unref();
-      return {
-        cancel() {
-          clearTimeout(timeout);
-          clearImmediate(immediate);
-        },
-      };
-    },
+export const CONNECTION_TIMERS: DialerSystem['timers'] = {
+  // After a stall, the event loop must poll the sockets before a timeout counts.
+  after(ms, callback) {
+    let immediate: NodeJS.Immediate | undefined;
+    const timeout = setTimeout(() => (immediate = setImmediate(callback)), cappedDelay(ms)).unref();
+    return {
+      cancel() {
+        clearTimeout(timeout);
+        clearImmediate(immediate);
+      },
+    };
   },
+};
+
+const SYSTEM: DialerSystem = {
+  timers: CONNECTION_TIMERS,
   nowMs: () => performance.now(),
   lookup: async (name) => (await dns.lookup(name, { all: true })).map(({ address }) => address),
   connect: (address) => connect(address),
@@ -58,6 +65,8 @@ export class Dialer {
   readonly #system: DialerSystem;
   readonly #onConnected: (socket: Socket) => void;
   readonly #attempts = new Set<Attempt>();
+  readonly #sockets = new Set<Socket>();
+  #isSuspect = false;
   #failedAtMs = -Infinity;
   #overdueMs: number;
 
@@ -75,8 +84,12 @@ export class Dialer {
   }
 
   async connect(address: TcpSocketConnectOpts): Promise<Socket> {
-    const connectTimeoutMs = this.#connectTimeoutMs;
     const isRetry = this.#system.nowMs() - this.#failedAtMs < RETRY_WINDOW_MS;
+    const connectTimeoutMs = Math.min(
+      this.#connectTimeoutMs,
+      this.#isSuspect && !isRetry ? SUSPECT_TIMEOUT_MS : Infinity,
+    );
+    this.#isSuspect = false;
     const timeoutMs = isRetry ? connectTimeoutMs : Math.min(connectTimeoutMs, this.#overdueMs);
     const attempt = new Attempt(this.#name, address, timeoutMs, this.#system);
     this.#attempts.add(attempt);
@@ -88,13 +101,24 @@ export class Dialer {
         if (socket.bytesRead === 0) socket.destroy(new Error(`no response within ${connectTimeoutMs} ms`));
       });
       this.#onConnected(socket);
-      return socket.once('close', () => silence.cancel());
+      this.#sockets.add(socket);
+      return socket.once('close', () => {
+        silence.cancel();
+        this.#sockets.delete(socket);
+      });
     } catch (error) {
       this.#failedAtMs = this.#system.nowMs();
       throw error;
     } finally {
       this.#attempts.delete(attempt);
     }
+  }
+
+  /** Ends all connections and attempts, without waiting for the server. */
+  disconnect(error: Error): void {
+    this.#isSuspect = true;
+    for (const attempt of this.#attempts) attempt.fail(error);
+    for (const socket of this.#sockets) socket.destroy(error);
   }
 
   /** Aborts the attempts in progress, which would keep the process alive. */
@@ -106,7 +130,9 @@ export class Dialer {
 /** One connection attempt. The first of its sockets to connect wins. */
 class Attempt {
   readonly result = deferred<{ readonly socket: Socket; readonly handshakeMs: number }>();
-  readonly #sockets = new Map<string | undefined, Socket>();
+  readonly #sockets = new Set<Socket>();
+  /** The hosts tried so far, the latest last. */
+  readonly #hosts: (string | undefined)[] = [];
   readonly #timers: Timer[] = [];
   #isOver = false;
 
@@ -143,11 +169,19 @@ class Attempt {
   }
 
   #open(address: TcpSocketConnectOpts): void {
-    if (this.#sockets.has(address.host)) return;
-    if (this.#sockets.size === 0)
+    if (this.#hosts.includes(address.host)) return;
+    if (this.#hosts.push(address.host) === 1) {
       this.#after(this.timeoutMs, () =>
         this.fail(new Error(`connect ETIMEDOUT: no response within ${this.timeoutMs} ms`)),
       );
+    }
+    this.#connect(address);
+  }
+
+  #connect(address: TcpSocketConnectOpts): void {
+    this.#after(NEXT_SOCKET_MS, () => {
+      if (this.#hosts.at(-1) === address.host) this.#connect(address);
+    });
     const startMs = this.system.nowMs();
     let socket: Socket;
     try {
@@ -156,13 +190,13 @@ class Attempt {
       this.fail(error as Error);
       return;
     }
-    this.#sockets.set(address.host, socket);
+    this.#sockets.add(socket);
     // The listener stays: until a session takes over, an error event without one would end the process.
     socket.on('error', (error) => {
-      if ([...this.#sockets.values()].every(({ destroyed }) => destroyed)) this.fail(error);
+      if ([...this.#sockets].every(({ destroyed }) => destroyed)) this.fail(error);
     });
     socket.once('connect', () => {
-      this.#sockets.delete(address.host);
+      this.#sockets.delete(socket);
       this.#end();
       this.result.resolve({ socket, handshakeMs: this.system.nowMs() - startMs });
     });
@@ -175,6 +209,6 @@ class Attempt {
   #end(): void {
     this.#isOver = true;
     for (const timer of this.#timers) timer.cancel();
-    for (const socket of this.#sockets.values()) socket.destroy();
+    for (const socket of this.#sockets) socket.destroy();
   }
 }

@@ -21,6 +21,7 @@
  *                                            the kernel keeps trying to connect
  *   createSession, session.closed            Node fails every ping after a GOAWAY, and grpc-js then drops the connection
  *                                            and its streams long before their grace period ends
+ *   activeCalls                              connection-monitor.ts watches only a connection that calls wait for
  *   createCall, endCall, finalStatus         a failed write would replace an OK status and discard unread messages
  *   session.close                            tryShutdown relies on a callback from every session
  */
@@ -49,6 +50,7 @@ import type { ListenOptions, Socket, TcpSocketConnectOpts } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { applyTrust } from '@barnabas/common/trust';
 import type { PeerFacts } from '../admission.js';
+import type { MonitoredConnection } from './connection-monitor.js';
 import { Dialer } from './dialer.js';
 import { ConnectionLifetime } from './connection-lifetime.js';
 import { deferResets } from './stream-resets.js';
@@ -225,10 +227,16 @@ export async function isHalfClosed(call: object): Promise<boolean> {
 /** A custom channel option; see `tcpConnect` above. */
 export const DIALER_OPTION = 'barnabas.dialer';
 
+/** A custom channel option, whose value is a ConnectionListener. */
+export const CONNECTION_OPTION = 'barnabas.on_connection';
+
+/** Called with each established connection. Its result is called when the connection has closed. */
+export type ConnectionListener = (connection: MonitoredConnection) => () => void;
+
 interface ConnectorInternals {
   tcpConnect(address: TcpSocketConnectOpts, options: Readonly<Record<string, unknown>>): Promise<Socket>;
   createSession(
-    socket: unknown,
+    connection: { readonly socket: Socket },
     address: unknown,
     options: Readonly<Record<string, unknown>>,
   ): Promise<TransportInternals>;
@@ -236,6 +244,7 @@ interface ConnectorInternals {
 
 interface TransportInternals {
   readonly session: ClientHttp2Session;
+  readonly activeCalls: ReadonlySet<unknown>;
   createCall(...parameters: unknown[]): ClientCallInternals;
 }
 
@@ -278,17 +287,35 @@ export function tuneClients(): void {
     const dialer = options[DIALER_OPTION];
     return dialer instanceof Dialer ? dialer.connect(address) : original.call(this, address, options);
   };
-  internals.createSession = async function createSession(socket, address, options) {
-    const transport = await create.call(this, socket, address, options);
+  internals.createSession = async function createSession(connection, address, options) {
+    const transport = await create.call(this, connection, address, options);
     if (!(DIALER_OPTION in options)) return transport;
     allowPingsWhileDraining(transport.session);
     deferResets(transport.session);
     ignoreLateWriteErrors(transport);
+    const onClose = (options[CONNECTION_OPTION] as ConnectionListener)(monitored(transport, connection.socket));
+    if (connection.socket.destroyed) onClose();
+    else connection.socket.once('close', onClose);
     return transport;
   };
 }
 
 let areClientsTuned = false;
+
+function monitored({ session, activeCalls }: TransportInternals, socket: Socket): MonitoredConnection {
+  return {
+    get bytesRead() {
+      return socket.bytesRead;
+    },
+    get hasCalls() {
+      return activeCalls.size > 0;
+    },
+    ping() {
+      if (!session.destroyed) session.ping(() => {});
+    },
+    destroy: () => void socket.destroy(),
+  };
+}
 
 /** Returns the transport's information about the peer of the call's connection. */
 export function peerFacts(call: object, peer: string): PeerFacts {
