@@ -41,3 +41,4 @@ export { MAX_SCRUB_PROBLEMS, reportedScrub, SCRUB_CHECK_INTERVAL_MS, ScrubMetric
 export * from './partition-growth.js';
 export type { BrokerPartitions, PartitionAt, PartitionCondition, PartitionIndex } from './partition-index.js';
 export * from './reassignment-list.js';
+export { brokerStatuses } from './broker-statuses.js';

@@ -9,10 +9,11 @@
  */
 import { ClusterClock, deferred, toError } from '@barnabas/common';
 import type { DiskMonitor, Logger, Random } from '@barnabas/common';
-import { SnapshotLoader, randomUuid } from '@barnabas/metadata';
+import { SnapshotLoader, brokerStatuses, randomUuid } from '@barnabas/metadata';
 import type { BrokerImage, MetadataImage } from '@barnabas/metadata';
 import { BarnabasError, internal, toBarnabasError } from '@barnabas/protocol';
 import type { AppliedEntry, RaftNode, StateMachine, StoredSnapshot } from '@barnabas/raft';
+import { FailureDetector } from '@barnabas/rpc';
 import type { Environment } from '@barnabas/rpc';
 import {
   BrokerSessions,
@@ -87,6 +88,7 @@ export class ControllerRuntime implements StateMachine {
   readonly uncleanElections: UncleanElections;
   readonly #queue: WriteQueue;
   readonly #watch: SessionWatch;
+  readonly #detector: FailureDetector | undefined;
   readonly #balance: LeaderBalance;
   readonly #elections: ElectionMetrics;
   readonly #commits: CommitMetrics;
@@ -139,6 +141,7 @@ export class ControllerRuntime implements StateMachine {
     });
     const { timers, probe } = environment;
     this.brokerWatch = new BrokerWatch({ timers, probe, onGone: (broker) => this.#onBrokerUnreachable(broker) });
+    this.#detector = options.brokers && new FailureDetector(options.brokers.connector, timers);
     this.#elections = electionMetrics(environment.metrics);
     this.#commits = commitMetrics(environment.metrics);
     this.healer = new Healer({
@@ -281,6 +284,7 @@ export class ControllerRuntime implements StateMachine {
   // The following methods are called by Raft.
 
   apply(entries: readonly AppliedEntry[]): void {
+    const { brokers } = this.timeline.committed;
     for (const { command, term } of entries) {
       if (command === null) continue;
       const isOwnProposal = this.#queue.takeInFlight(command, term);
@@ -289,6 +293,11 @@ export class ControllerRuntime implements StateMachine {
       this.healer.history.observe(this.timeline.committed, this.now());
       this.feeds.append(committed.batch, command.length, command);
     }
+    if (this.timeline.committed.brokers !== brokers) this.#disconnectLostBrokers();
+  }
+
+  #disconnectLostBrokers(): void {
+    this.#detector?.update(brokerStatuses(this.timeline.committed, this.options.brokers?.listener));
   }
 
   #publishCommitted(committed: CommittedBatch): void {
@@ -323,6 +332,7 @@ export class ControllerRuntime implements StateMachine {
     this.timeline.restore(image);
     this.healer.history.restart(image, this.now());
     this.feeds.restart();
+    this.#disconnectLostBrokers();
   }
 
   onLeadership(term: number | undefined): void {
@@ -349,6 +359,7 @@ export class ControllerRuntime implements StateMachine {
     // Raft may still commit the batches in flight, which the queue no longer recognizes as its own.
     this.timeline.dropStaged();
     this.feeds.stop();
+    this.#detector?.close();
   }
 
   get minProducerId(): number {

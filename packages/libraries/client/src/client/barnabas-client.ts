@@ -84,7 +84,11 @@ export class BarnabasClient {
         clientId,
         interceptors: [...secured.interceptors, ...interceptors],
         tls: secured.tls,
-        limits: { ...limitsOf(options), hasAlternative: (address) => bootstrap.slice(0, -1).includes(address) },
+        limits: {
+          ...limitsOf(options),
+          hasAlternative: (address) => bootstrap.slice(0, -1).includes(address),
+          alternativesOf: (address) => this.#alternativesOf(address),
+        },
         logger,
       });
     this.#ownsConnector = connector === undefined;
@@ -100,6 +104,12 @@ export class BarnabasClient {
       ? new Telemetry({ router, producers: this.#producers, consumers: this.#consumers })
       : undefined;
     this.#keepAlive = environment?.timers === undefined ? setInterval(() => undefined, KEEP_ALIVE_MS) : undefined;
+  }
+
+  /** Other nodes can serve a gateway's calls. Whether a broker is lost is the cluster's decision. */
+  #alternativesOf(address: string): readonly string[] {
+    const isBroker = [...this.#metadata.brokers.values()].some((broker) => broker.address === address);
+    return isBroker ? [] : this.#pool.othersThan(address);
   }
 
   /** @internal Replaces the credentials of the `security` option, for programs that read them from a file. */

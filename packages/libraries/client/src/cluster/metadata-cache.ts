@@ -8,11 +8,13 @@
  *        epoch never decreases during the topic's lifetime
  *   MC2  the watch covers the requested topics, or all topics
  *   MC3  there is one cluster: a node with a different cluster id is rejected
+ *   MC4  a client that calls brokers directly learns from another node that its own was fenced
  */
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, ERRORS, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CurrentLeader } from '@barnabas/protocol';
-import type { Environment, MessageStream } from '@barnabas/rpc';
+import { FailureDetector, HEARTBEAT_HEADER } from '@barnabas/rpc';
+import type { BrokerStatus, Environment, MessageStream } from '@barnabas/rpc';
 import type { ConnectionOptions } from '../options/connection-options.js';
 import { backoffMs } from './backoff.js';
 import { withLeader, withoutLearned } from './cluster-view.js';
@@ -40,6 +42,8 @@ type Watch = MessageStream<v1.WatchMetadataResponse, never>;
 
 /** Newly requested topics accumulate for this long before the watch is reopened to include them. */
 const WIDEN_WATCH_AFTER_MS = 50;
+/** MC4: the watch leaves a silent node after three intervals, so before that node's session has timed out. */
+const DIRECT_WATCH = { headers: { [HEARTBEAT_HEADER]: '1000' } };
 
 /** Caches cluster metadata, and keeps it current through a watch. */
 export class MetadataCache implements ClusterView {
@@ -51,6 +55,10 @@ export class MetadataCache implements ClusterView {
   /** The metadata offset as of which each topic is current. Retained for deleted topics. */
   readonly #topicOffsets = new Map<string, number>();
   readonly #brokers = new Map<number, BrokerNode>();
+  /** The same brokers, for the failure detector. */
+  readonly #statuses = new WeakMap<BrokerNode, BrokerStatus>();
+  readonly #detector: FailureDetector;
+  #isAskingOthers = false;
   #brokersOffset = -1;
   readonly #requestedTopics = new Set<string>();
   readonly #changed = new Listeners();
@@ -69,6 +77,12 @@ export class MetadataCache implements ClusterView {
   /** Creates an empty cache. Call `start` to begin watching. */
   constructor(parts: MetadataCacheParts) {
     this.#parts = parts;
+    this.#detector = new FailureDetector(parts.pool, parts.environment.timers);
+    if (this.#isDirect) parts.pool.onSlowCall = (address) => void this.#checkSlowNode(address);
+  }
+
+  get #isDirect(): boolean {
+    return this.#parts.options.route === 'leaders';
   }
 
   /** The cluster's id; empty until the first response. */
@@ -116,6 +130,7 @@ export class MetadataCache implements ClusterView {
   /** Cancels the watch and all scheduled refreshes. */
   close(): void {
     this.#closed = true;
+    this.#detector.close();
     this.#watchTimer?.cancel();
     this.#ageTimer?.cancel();
     this.#refreshTimer?.cancel();
@@ -211,12 +226,16 @@ export class MetadataCache implements ClusterView {
     topicName?: string,
   ): Promise<BarnabasError | undefined> {
     try {
+      let source = '';
       const response = await this.#parts.pool.call(
-        (channel, options) => channel.client(v1.MetadataServiceDefinition).getMetadata(request, options),
+        (channel, options) => {
+          source = channel.address;
+          return channel.client(v1.MetadataServiceDefinition).getMetadata(request, options);
+        },
         { timeoutMs: Math.max(1, timeoutMs) },
       );
       this.#lastResponseMs = this.#now();
-      this.#applyResponse(response);
+      this.#applyResponse(response, source);
       const topic = response.topics.find(({ name }) => name === topicName);
       return topic?.error === undefined ? undefined : errorFromProto(topic.error);
     } catch (error) {
@@ -224,16 +243,33 @@ export class MetadataCache implements ClusterView {
     }
   }
 
-  #applyResponse(response: v1.GetMetadataResponse): void {
+  /** MC4, for a client without a watch. */
+  async #checkSlowNode(address: string): Promise<void> {
+    if (this.#isAskingOthers || this.#watch !== undefined) return;
+    this.#isAskingOthers = true;
+    await this.#askOthers(address);
+    this.#isAskingOthers = false;
+  }
+
+  /** Updates the brokers from another node of this cluster, and returns its address. */
+  async #askOthers(silent: string): Promise<string | undefined> {
+    const other = await this.#parts.pool.askOthers(silent);
+    if (other === undefined || this.#closed) return undefined;
+    if (this.#clusterId !== '' && this.#clusterId !== other.response.clusterId) return undefined;
+    this.#applyResponse(other.response, other.address);
+    return other.address;
+  }
+
+  #applyResponse(response: v1.GetMetadataResponse, source: string): void {
     const { metadataOffset } = response;
     this.#checkCluster(response.clusterId);
     if (metadataOffset >= this.#brokersOffset) this.#brokers.clear();
     this.#putBrokers(response.brokers, metadataOffset);
     this.#putTopics(response.topics, metadataOffset);
-    this.#announce();
+    this.#announce(source);
   }
 
-  #applyWatch(message: v1.WatchMetadataResponse): void {
+  #applyWatch(message: v1.WatchMetadataResponse, source: string): void {
     const { metadataOffset } = message;
     this.#checkCluster(message.clusterId);
     if (message.full) this.#removeMissing(message);
@@ -243,7 +279,7 @@ export class MetadataCache implements ClusterView {
     for (const name of message.removedTopics) this.#removeTopic(name, metadataOffset);
     this.#putBrokers(message.brokers, metadataOffset);
     this.#putTopics(message.topics, metadataOffset);
-    this.#announce();
+    this.#announce(source);
   }
 
   /** Removes everything that is missing from a full snapshot. */
@@ -254,7 +290,9 @@ export class MetadataCache implements ClusterView {
     for (const name of covered) if (!topicNames.has(name)) this.#removeTopic(name, metadataOffset);
   }
 
-  #announce(): void {
+  #announce(source: string): void {
+    const statuses = [...this.#brokers.values()].flatMap((broker) => this.#statuses.get(broker) ?? []);
+    if (this.#isDirect) this.#detector.update(statuses, source);
     this.#parts.pool.setBrokers([...this.#brokers.values()].filter((b) => !b.fenced).map((b) => b.address));
     this.#changed.call();
   }
@@ -272,7 +310,11 @@ export class MetadataCache implements ClusterView {
   #putBrokers(brokers: readonly v1.Broker[], asOf: number): void {
     if (asOf < this.#brokersOffset) return;
     this.#brokersOffset = asOf;
-    for (const broker of brokers) this.#brokers.set(broker.id, fromWireBroker(broker));
+    for (const broker of brokers) {
+      const node = fromWireBroker(broker);
+      this.#brokers.set(broker.id, node);
+      this.#statuses.set(node, { ...node, inControlledShutdown: broker.inControlledShutdown });
+    }
   }
 
   #putTopics(topics: readonly v1.Topic[], asOf: number): void {
@@ -334,7 +376,10 @@ export class MetadataCache implements ClusterView {
     previous?.cancel();
     const { pool } = this.#parts;
     const { address } = pool;
-    const watch = pool.channel(address).client(v1.MetadataServiceDefinition).watchMetadata({ topics });
+    const watch = pool
+      .channel(address)
+      .client(v1.MetadataServiceDefinition)
+      .watchMetadata({ topics }, this.#isDirect ? DIRECT_WATCH : undefined);
     this.#watch = watch;
     this.#watched = new Set(topics);
     watch.handle({
@@ -352,7 +397,7 @@ export class MetadataCache implements ClusterView {
     this.#lastResponseMs = this.#now();
     this.#parts.pool.succeeded(address);
     try {
-      this.#applyWatch(message);
+      this.#applyWatch(message, address);
     } catch (error) {
       this.#watch?.cancel();
       this.#onWatchClosed(address, toBarnabasError(error));
@@ -372,6 +417,16 @@ export class MetadataCache implements ClusterView {
     this.#watchTimer?.cancel();
     this.#watchTimer = environment.timers.after(pauseMs, () => this.#openWatch());
     environment.logger.debug('Metadata watch was interrupted', { address, error: error?.errorName, pauseMs });
+    if (this.#isDirect && error?.facts?.['silentMs'] !== undefined) void this.#leaveSilentNode(address);
+  }
+
+  /** MC4: the next node in order may be on the same machine, so the watch moves to one that responds. */
+  async #leaveSilentNode(silent: string): Promise<void> {
+    const { pool } = this.#parts;
+    const responsive = await this.#askOthers(silent);
+    if (responsive === undefined || this.#watchFailures === 0) return;
+    pool.moveTo(responsive);
+    this.#openWatch();
   }
 
   #armAgeTimer(delayMs: number): void {

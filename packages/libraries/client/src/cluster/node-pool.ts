@@ -6,6 +6,7 @@
  * It is unaware of partitions and leaders; see ClusterRouter.
  */
 import { sleep } from '@barnabas/common';
+import type { Timer } from '@barnabas/common';
 import { BarnabasError, toBarnabasError, v1 } from '@barnabas/protocol';
 import type { CallOptions, Channel, Connector, Environment } from '@barnabas/rpc';
 import type { ConnectionOptions } from '../options/connection-options.js';
@@ -35,6 +36,10 @@ export interface NodeCallOptions {
 
 /** Shorter than the check interval of WaitWarnings. */
 const PROBE_MS = 2_500;
+/** How often a call without a response is reported to `onSlowCall`. */
+const SLOW_CALL_MS = 1_000;
+/** One machine may hold several of the nodes. */
+const NODES_ASKED_AT_ONCE = 3;
 
 /** Makes the calls that any node can serve, and fails over when a node does not respond. */
 export class NodePool {
@@ -44,6 +49,8 @@ export class NodePool {
   readonly waits?: WaitWarnings | undefined;
   /** @internal The monotonic time at which each bootstrap node was last unreachable. */
   readonly bootstrapFailedAtMs?: Map<string, number> = new Map();
+  /** @internal Called repeatedly while a call waits for the node at this address. */
+  onSlowCall?: ((address: string) => void) | undefined;
   readonly #parts: NodePoolParts;
   #others: readonly string[] = [];
   #current = 0;
@@ -103,6 +110,28 @@ export class NodePool {
     if (this.#addresses().length === 0) return;
     if (address === this.address) this.#current = (this.#current + 1) % this.#addresses().length;
     else if (address === this.bootstrapAddress) this.#current++;
+  }
+
+  /** @internal A few of the other nodes, chosen at random. */
+  othersThan(address: string): readonly string[] {
+    const others = this.#addresses().filter((other) => other !== address);
+    const start = others.length > NODES_ASKED_AT_ONCE ? this.#parts.environment.random.below(others.length) : 0;
+    return [...others.slice(start), ...others.slice(0, start)].slice(0, NODES_ASKED_AT_ONCE);
+  }
+
+  /** @internal Requests the brokers from other nodes. Resolves with the first response, or undefined if none arrives. */
+  async askOthers(silent: string): Promise<{ address: string; response: v1.GetMetadataResponse } | undefined> {
+    const calls = this.othersThan(silent).map(async (address) => ({
+      address,
+      response: await requestBrokers(this.channel(address), PROBE_MS),
+    }));
+    return Promise.any(calls).catch(() => undefined);
+  }
+
+  /** @internal Makes the node the current one. */
+  moveTo(address: string): void {
+    const index = this.#addresses().indexOf(address);
+    if (index !== -1) this.#current = index;
   }
 
   /** Whether the node responded to its last call. */
@@ -189,8 +218,17 @@ export class NodePool {
   ): Promise<T | BarnabasError> {
     if (this.#closed) return new BarnabasError('INVALID_REQUEST', 'The client is closed');
     let address: string | undefined;
+    let slow: Timer | undefined;
+    const reportIfSlow = (waitedFor: string): void => {
+      slow = this.#parts.environment.timers.after(SLOW_CALL_MS, () => {
+        if (this.#closed) return;
+        reportIfSlow(waitedFor);
+        this.onSlowCall?.(waitedFor);
+      });
+    };
     try {
       address = this.address;
+      if (this.onSlowCall !== undefined) reportIfSlow(address);
       const result = await run(this.channel(address), { timeoutMs });
       this.succeeded(address);
       return result;
@@ -198,6 +236,8 @@ export class NodePool {
       const error = toBarnabasError(thrown);
       if (address !== undefined && isUnreachable(error)) this.failed(address);
       return error;
+    } finally {
+      slow?.cancel();
     }
   }
 

@@ -1,0 +1,106 @@
+/** How a client learns that a broker is fenced, also if that broker was its source of metadata. */
+import { BarnabasError, v1 } from '@barnabas/protocol';
+import { createConnector, HEARTBEAT_HEADER, LocalNetwork, rejectAll, service } from '@barnabas/rpc';
+import type { Channel, ResponseStream } from '@barnabas/rpc';
+import { CONNECTION_OPTIONS } from '../options/connection-options.js';
+import { resolveOptions } from '../options/option-table.js';
+import { settle, testEnvironment } from '../testing/index.js';
+import { MetadataCache } from './metadata-cache.js';
+import { NodePool, requestBrokers } from './node-pool.js';
+
+const cleanups: (() => void)[] = [];
+afterEach(() => {
+  for (const cleanup of cleanups.splice(0)) cleanup();
+});
+
+function start(topics: 'all' | 'asked', route: 'leaders' | 'bootstrap' = 'leaders') {
+  const environment = testEnvironment();
+  const state = { silent: new Set<number>(), fenced: new Set<number>(), metadataOffset: 1 };
+  const watches: { id: number; intervalMs?: string; stream: ResponseStream<v1.WatchMetadataResponse> }[] = [];
+  const metadata = () => ({
+    clusterId: 'cluster',
+    metadataOffset: state.metadataOffset++,
+    brokers: [1, 2, 3].map((id) => ({ id, host: 'broker', port: id, fenced: state.fenced.has(id) })),
+  });
+  const push = () => watches.at(-1)?.stream.write(v1.WatchMetadataResponse.create({ ...metadata(), full: true }));
+  const local = new LocalNetwork();
+  for (const id of [1, 2, 3]) {
+    const registration = service(v1.MetadataServiceDefinition, {
+      ...rejectAll(v1.MetadataServiceDefinition),
+      getMetadata: async () =>
+        state.silent.has(id) ? new Promise<never>(() => {}) : v1.GetMetadataResponse.create(metadata()),
+      watchMetadata(_request, stream, { headers }) {
+        stream.handle({ onMessage() {}, onClose() {} });
+        watches.push({ id, stream, intervalMs: headers.get(HEARTBEAT_HEADER) });
+        if (!state.silent.has(id)) push();
+      },
+    });
+    local.register(`broker:${id}`, [registration]);
+  }
+  const inner = createConnector({ local });
+  const disconnected: string[] = [];
+  const channel = (address: string): Channel => ({
+    address,
+    client: (definition) => inner.channel(address).client(definition),
+    disconnect: () => void disconnected.push(address),
+    close() {},
+  });
+  const options = resolveOptions('client', CONNECTION_OPTIONS, { route });
+  const bootstrap = ['broker:1', 'broker:2', 'broker:3'];
+  const pool = new NodePool({ bootstrap, connector: { channel, close() {} }, environment, options });
+  const cache = new MetadataCache({ pool, environment, options, topics });
+  cache.start();
+  cleanups.push(() => {
+    cache.close();
+    pool.close();
+    inner.close();
+    for (const address of bootstrap) local.unregister(address);
+  });
+  return { state, watches, push, disconnected, pool, time: environment.time };
+}
+
+test('a client drops its connections to a broker when the watch reports it fenced', async () => {
+  const { state, push, disconnected } = start('all');
+  await settle();
+  state.fenced.add(3);
+  push();
+  await settle();
+  expect(disconnected).toEqual(['broker:3']);
+});
+
+test('a silent watch moves to a node that responds, not to the next in order', async () => {
+  const { state, watches, disconnected } = start('all');
+  await settle();
+  state.silent = new Set([1, 2]);
+  state.fenced.add(1);
+  watches[0]?.stream.end(new BarnabasError('NETWORK_EXCEPTION', 'silent', { silentMs: 3_000 }));
+  await settle();
+  expect(watches).toMatchObject([
+    { id: 1, intervalMs: '1000' },
+    { id: 3, intervalMs: '1000' },
+  ]);
+  expect(disconnected).toEqual(['broker:1']);
+});
+
+test('a call without a watch waits for a busy broker, and only until that broker is fenced', async () => {
+  const { state, disconnected, pool, time } = start('asked');
+  state.silent.add(1);
+  pool.call((channel) => requestBrokers(channel, 60_000)).catch(() => {});
+  for (let second = 0; second < 10; second++) {
+    await settle();
+    expect(disconnected).toEqual([]);
+    if (second === 9) state.fenced.add(1);
+    time.advance(1_000);
+  }
+  await settle();
+  expect(disconnected).toEqual(['broker:1']);
+});
+
+test('a client that uses only gateways leaves brokers to them', async () => {
+  const { state, push, disconnected, watches } = start('all', 'bootstrap');
+  await settle();
+  state.fenced.add(3);
+  push();
+  await settle();
+  expect([disconnected, watches[0]?.intervalMs]).toEqual([[], undefined]);
+});
