@@ -1,7 +1,7 @@
 /**
- * Sends calls to the active controller. It starts with the controller that last responded, discovers the leader and
- * voters from a standby (DescribeQuorum), and cycles through all known controllers if none responds. At the caller's
- * deadline it fails with the last error.
+ * Sends calls to the active controller. It starts with the controller that last responded or that the metadata stream
+ * has named since, discovers the leader and voters from a standby (DescribeQuorum), and cycles through all known
+ * controllers if none responds. At the caller's deadline it fails with the last error.
  *
  * NOT_CONTROLLER and back-off errors are always retried, because the call had no effect. NETWORK_EXCEPTION and
  * REQUEST_TIMED_OUT are retried only for idempotent (`repeatable`) calls, because the controller may have acted.
@@ -85,6 +85,8 @@ export interface ControllerClient extends AdminController {}
 export class ControllerClient {
   /** The last known location of the active controller. */
   #target: ControllerAddress | undefined;
+  /** The directory's `activeId` when it last set the target. */
+  #announcedId: number | undefined;
   #next = 0;
 
   constructor(private readonly options: ControllerClientOptions) {
@@ -223,7 +225,7 @@ export class ControllerClient {
       if (call.quorumWaitMs !== undefined && this.isLeaderless) {
         await this.#requireQuorum(call.what, Math.min(deadline, clock.monotonic() + call.quorumWaitMs), options.signal);
       }
-      const target = this.#target ?? this.options.controllers.at(this.#next++);
+      const target = this.#nextTarget();
       const remainingMs = deadline - clock.monotonic();
       const watch = call.repeatable ? this.#watchLeader(target, options.signal) : undefined;
       try {
@@ -249,6 +251,14 @@ export class ControllerClient {
         await sleep(timers, wait, options.signal);
       }
     }
+  }
+
+  #nextTarget(): ControllerAddress {
+    const { controllers } = this.options;
+    const active = controllers.withId(controllers.activeId);
+    if (active?.id !== this.#announcedId) this.#target = active ?? this.#target;
+    this.#announcedId = active?.id;
+    return this.#target ?? controllers.at(this.#next++);
   }
 
   /**

@@ -26,6 +26,8 @@ export interface ControllerSeeds {
 export class ControllerDirectory {
   /** Set by the metadata follower while no controller has reported a leader for longer than an election takes. */
   isLeaderless = false;
+  /** The latest active controller that the metadata stream has named. */
+  activeId: number | undefined;
   #recoveryEpoch = 0;
   readonly #seeds: readonly ControllerAddress[];
   #voters: readonly QuorumVoter[];

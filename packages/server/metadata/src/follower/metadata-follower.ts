@@ -10,6 +10,7 @@
  *   MF3  publishers are not notified after a fault (`failed`) or stop()
  *   MF4  the follower switches away from a controller that has known no leader for LEADERLESS_MS
  *   MF5  `controllers.isLeaderless` is set after LEADERLESS_MS without a leader from any controller
+ *   MF6  the follower switches from a silent controller to one that responds (controller-monitor.ts)
  */
 import { Backoff, InvariantError, assert, deferred } from '@barnabas/common';
 import type { Deferred, Logger, Random, Timer, Timers } from '@barnabas/common';
@@ -27,6 +28,7 @@ import type { MetadataPublisher, MetadataSource } from '../publisher.js';
 import { activationIdOf, recoveryEpochOf } from '../recovery.js';
 import { SnapshotLoader } from '../snapshot.js';
 import type { ControllerDirectory, ControllerAddress } from './controller-directory.js';
+import { ControllerMonitor } from './controller-monitor.js';
 
 export interface MetadataFollowerOptions {
   readonly connector: Connector;
@@ -73,6 +75,7 @@ export class MetadataFollower implements MetadataSource {
   #isStopped = false;
   readonly #publishers: MetadataPublisher[] = [];
   readonly #backoff: Backoff;
+  readonly #monitor: ControllerMonitor;
   readonly #waiters = new Set<Waiter>();
   readonly #ready = deferred<void>();
   readonly #failed = deferred<never>();
@@ -81,6 +84,7 @@ export class MetadataFollower implements MetadataSource {
     this.#clusterId = options.clusterId ?? '';
     this.#next = options.random.below(options.controllers.addresses.length);
     this.#backoff = new Backoff(BACKOFF, options.random);
+    this.#monitor = new ControllerMonitor(options);
     // Awaiting `failed` is optional, so it must not cause an unhandled rejection.
     this.#failed.promise.catch(() => {});
     this.#ready.promise.catch(() => {});
@@ -148,6 +152,13 @@ export class MetadataFollower implements MetadataSource {
     this.#loading = undefined;
     const stream = client.followMetadata(request);
     this.#stream = stream;
+    this.#monitor.watch(controller, (responsive) => {
+      this.#leave(controller, new BarnabasError('NETWORK_EXCEPTION', 'The controller does not respond'));
+      this.#next = Math.max(
+        0,
+        controllers.addresses.findIndex((one) => formatAddress(one) === formatAddress(responsive)),
+      );
+    });
     stream.handle({
       onMessage: (message) => {
         if (this.#stream === stream) this.#runGuarded(() => this.#receive(message));
@@ -158,8 +169,15 @@ export class MetadataFollower implements MetadataSource {
     });
   }
 
+  #leave(controller: ControllerAddress, reason: BarnabasError): void {
+    const stream = this.#stream;
+    this.#reconnect(controller, reason);
+    stream?.cancel();
+  }
+
   #reconnect(controller: ControllerAddress, error: BarnabasError | undefined): void {
     this.#stream = undefined;
+    this.#monitor.unwatch();
     this.#leaderless?.cancel();
     this.#leaderless = undefined;
     if (error?.errorName === 'INCONSISTENT_CLUSTER_ID') return this.#fail(error);
@@ -181,6 +199,7 @@ export class MetadataFollower implements MetadataSource {
     this.#controllerId = message.leaderId;
     this.#checkCluster(message.clusterId);
     this.options.controllers.updateVoters(message.voters);
+    this.#monitor.received(message.leaderId);
     this.#watchLeader(message.leaderId);
     switch (message.part?.$case) {
       case 'snapshot':
@@ -204,13 +223,10 @@ export class MetadataFollower implements MetadataSource {
     }
     this.#onLeaderLost();
     this.#leaderless ??= this.options.timers.after(LEADERLESS_MS, () => {
-      const stream = this.#stream;
-      const controller = this.options.controllers.at(this.#next);
-      this.#reconnect(
-        controller,
+      this.#leave(
+        this.options.controllers.at(this.#next),
         new BarnabasError('NOT_CONTROLLER', 'The controller has been without a known leader for too long'),
       );
-      stream?.cancel();
     });
   }
 
@@ -280,6 +296,7 @@ export class MetadataFollower implements MetadataSource {
 
   #end(reason: Error): void {
     this.#isStopped = true;
+    this.#monitor.stop();
     this.#retry?.cancel();
     this.#outage?.cancel();
     this.#leaderless?.cancel();
