@@ -86,7 +86,7 @@ export const brokerConfig = defineConfig(
     // Communication with the controller.
     'broker.heartbeat.interval.ms': key(integer({ min: 1 }), {
       default: 2000,
-      doc: 'Interval between the broker’s heartbeats to the controller.',
+      doc: 'Interval between the broker’s heartbeats to the controller. A quarter of the controller’s broker.session.timeout.ms applies if that is shorter.',
     }),
     'initial.broker.registration.timeout.ms': key(integer({ min: 1 }), {
       default: 60_000,

@@ -61,7 +61,7 @@ export const controllerConfig = defineConfig(
     }),
     'broker.session.timeout.ms': key(integer({ min: 10 }), {
       default: 9000,
-      doc: 'How long the controller waits for a heartbeat before it fences a broker and moves its leaderships. Should be several times broker.heartbeat.interval.ms.',
+      doc: 'How long the controller waits for a heartbeat before it fences a broker and moves its leaderships. Writes pause for this long when a machine is lost. Brokers send at least four heartbeats in this time.',
     }),
     'num.partitions': key(integer({ min: 1 }), {
       default: 1,

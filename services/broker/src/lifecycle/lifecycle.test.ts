@@ -138,6 +138,7 @@ test('stopping the broker releases callers that wait for an in-flight heartbeat'
   expect(lifecycle.confirmLeadership()).toBeInstanceOf(Promise);
 });
 
+<<<<<<< HEAD
 test('metadata that lags is stale only if heartbeats were interrupted', async () => {
   const ahead = async () => ({ ...(await healthyResponse()), metadataOffset: 11 });
   respond = ahead;
@@ -148,4 +149,27 @@ test('metadata that lags is stale only if heartbeats were interrupted', async ()
   respond = ahead;
   await advance(2 * INTERVAL_MS);
   expect([lifecycle.isOutOfContact, lifecycle.hasStaleMetadata]).toEqual([false, true]);
+=======
+test.each([
+  [9_000, 6],
+  [3_000, 15],
+])('with a session timeout of %i ms, a broker sends %i heartbeats in 12 s', async (sessionTimeoutMs, expected) => {
+  let count = 0;
+  respond = async () => {
+    count++;
+    return { ...(await healthyResponse()), sessionTimeoutMs };
+  };
+  await advance(INTERVAL_MS);
+  count = 0;
+  await advance(12_000);
+  expect(count).toBe(expected);
+});
+
+test('a leadership lease ends before a short session timeout does', async () => {
+  respond = async () => ({ ...(await healthyResponse()), sessionTimeoutMs: 3_000 });
+  await advance(INTERVAL_MS);
+  respond = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'cut off'));
+  await advance(2_000);
+  expect(lifecycle.confirmLeadership()).toBeInstanceOf(Promise);
+>>>>>>> 5bd261f12 (Fit the heartbeat interval to the session timeout)
 });

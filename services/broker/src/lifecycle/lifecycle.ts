@@ -77,6 +77,7 @@ const LAST_GENERATION_TIMEOUT_MS = 500;
 const MIN_CALL_TIMEOUT_MS = 1_000;
 /** Well within broker.session.timeout.ms, before which the controller does not replace an unresponsive leader. */
 const LEADERSHIP_LEASE_INTERVALS = 2;
+const MIN_HEARTBEATS_PER_SESSION = 4;
 
 export class BrokerLifecycle {
   /** Unique to each broker process. */
@@ -95,6 +96,8 @@ export class BrokerLifecycle {
   #lastResponseAtMs = -Infinity;
   /** The end of the metadata log when the broker was last fenced, or regained contact with the controller. */
   #rejoinOffset = 0;
+  /** The configured heartbeat interval, shortened to fit the controller's session timeout. */
+  #intervalMs: number;
   #leaving = false;
   /** Set by `leave`. */
   #isQuorumLost: (() => boolean) | undefined;
@@ -114,6 +117,7 @@ export class BrokerLifecycle {
 
   constructor(private readonly options: LifecycleOptions) {
     this.incarnationId = randomUuid(options.random);
+    this.#intervalMs = options.heartbeatIntervalMs;
   }
 
   /** The current broker epoch, or undefined while the broker is not registered. */
@@ -145,8 +149,7 @@ export class BrokerLifecycle {
 
   /** See ConfirmLeadership. */
   confirmLeadership(sinceMs?: number): ReturnType<ConfirmLeadership> {
-    const { clock, heartbeatIntervalMs } = this.options;
-    const leaseStartMs = clock.monotonic() - LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs;
+    const leaseStartMs = this.options.clock.monotonic() - LEADERSHIP_LEASE_INTERVALS * this.#intervalMs;
     if (this.#lastAckedHeartbeatSentAtMs >= (sinceMs ?? leaseStartMs)) return undefined;
     // A stopping broker sends no more heartbeats, so only the rest of its lease can confirm anything.
     if (this.#over) return this.#lastAckedHeartbeatSentAtMs >= leaseStartMs ? undefined : Promise.resolve();
@@ -236,10 +239,9 @@ export class BrokerLifecycle {
         if (this.#brokerEpoch === undefined) await this.#registerUntil(Infinity);
         await this.#sawOwnRegistration();
         const isSteady = await this.#sendHeartbeat();
-        const { heartbeatIntervalMs } = this.options;
         // A caller that began to wait during the heartbeat needs another one.
         const isUrgent = !isSteady || this.#hasNews || this.#confirmationWaiters.length > 0;
-        await this.#wait(isUrgent ? Math.min(heartbeatIntervalMs, FAST_HEARTBEAT_MS) : heartbeatIntervalMs);
+        await this.#wait(isUrgent ? Math.min(this.#intervalMs, FAST_HEARTBEAT_MS) : this.#intervalMs);
       }
     } catch (error) {
       if (!this.#over) this.options.onFault(toBarnabasError(error));
@@ -326,6 +328,8 @@ export class BrokerLifecycle {
     try {
       const response = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
       this.#recordContact(response);
+      const { sessionTimeoutMs = Infinity } = response;
+      this.#intervalMs = Math.min(heartbeatIntervalMs, sessionTimeoutMs / MIN_HEARTBEATS_PER_SESSION);
       if (response.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
       this.options.clusterClock?.update(response, sentAtMs);
       this.#restores?.advanceIfDue();

@@ -166,6 +166,7 @@ async function brokerHeartbeat(
   return {
     ...response,
     metadataOffset: image.offset,
+    sessionTimeoutMs: runtime.settings.sessionTimeoutMs,
     ...runtime.clocks.responseTo(broker.id, request, image.brokers, runtime.quorum.leaderId),
     ...(names.length > 0 && { fullTenants: { names } }),
   };

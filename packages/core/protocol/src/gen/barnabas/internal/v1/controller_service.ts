@@ -274,7 +274,14 @@ export interface BrokerHeartbeatResponse {
     | ClockHistory
     | undefined;
   /** The metadata log lacks records that the broker has applied: the broker must restart. Absent: false. */
-  isMetadataOlder?: boolean | undefined;
+  isMetadataOlder?:
+    | boolean
+    | undefined;
+  /**
+   * The controller's broker.session.timeout.ms. The broker sends at least four heartbeats in that time. Absent from
+   * earlier releases.
+   */
+  sessionTimeoutMs?: number | undefined;
 }
 
 /** Wraps a list so that it can be absent. */
@@ -2055,6 +2062,7 @@ function createBaseBrokerHeartbeatResponse(): BrokerHeartbeatResponse {
     clocks: undefined,
     clockHistory: undefined,
     isMetadataOlder: undefined,
+    sessionTimeoutMs: undefined,
   };
 }
 
@@ -2083,6 +2091,9 @@ export const BrokerHeartbeatResponse = {
     }
     if (message.isMetadataOlder !== undefined) {
       writer.uint32(48).bool(message.isMetadataOlder);
+    }
+    if (message.sessionTimeoutMs !== undefined) {
+      writer.uint32(400).int64(message.sessionTimeoutMs);
     }
     return writer;
   },
@@ -2150,6 +2161,13 @@ export const BrokerHeartbeatResponse = {
 
           message.isMetadataOlder = reader.bool();
           continue;
+        case 50:
+          if (tag !== 400) {
+            break;
+          }
+
+          message.sessionTimeoutMs = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -2178,6 +2196,7 @@ export const BrokerHeartbeatResponse = {
       ? ClockHistory.fromPartial(object.clockHistory)
       : undefined;
     message.isMetadataOlder = object.isMetadataOlder ?? undefined;
+    message.sessionTimeoutMs = object.sessionTimeoutMs ?? undefined;
     return message;
   },
 };
