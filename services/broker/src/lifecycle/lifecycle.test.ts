@@ -138,7 +138,6 @@ test('stopping the broker releases callers that wait for an in-flight heartbeat'
   expect(lifecycle.confirmLeadership()).toBeInstanceOf(Promise);
 });
 
-<<<<<<< HEAD
 test('metadata that lags is stale only if heartbeats were interrupted', async () => {
   const ahead = async () => ({ ...(await healthyResponse()), metadataOffset: 11 });
   respond = ahead;
@@ -149,7 +148,8 @@ test('metadata that lags is stale only if heartbeats were interrupted', async ()
   respond = ahead;
   await advance(2 * INTERVAL_MS);
   expect([lifecycle.isOutOfContact, lifecycle.hasStaleMetadata]).toEqual([false, true]);
-=======
+});
+
 test.each([
   [9_000, 6],
   [3_000, 15],
@@ -171,5 +171,4 @@ test('a leadership lease ends before a short session timeout does', async () => 
   respond = () => Promise.reject(new BarnabasError('NETWORK_EXCEPTION', 'cut off'));
   await advance(2_000);
   expect(lifecycle.confirmLeadership()).toBeInstanceOf(Promise);
->>>>>>> 5bd261f12 (Fit the heartbeat interval to the session timeout)
 });

@@ -363,9 +363,8 @@ export class BrokerLifecycle {
   }
 
   #recordContact({ fenced, metadataOffset = 0 }: internal.BrokerHeartbeatResponse): void {
-    const { clock, heartbeatIntervalMs } = this.options;
-    const nowMs = clock.monotonic();
-    const wasInterrupted = nowMs - this.#lastResponseAtMs > LEADERSHIP_LEASE_INTERVALS * heartbeatIntervalMs;
+    const nowMs = this.options.clock.monotonic();
+    const wasInterrupted = nowMs - this.#lastResponseAtMs > LEADERSHIP_LEASE_INTERVALS * this.#intervalMs;
     if (fenced || wasInterrupted) this.#rejoinOffset = metadataOffset;
     this.#lastResponseAtMs = nowMs;
     this.#failingSinceMs = undefined;
