@@ -3,7 +3,7 @@ import { isObject } from '@barnabas/common/values';
 import { z } from 'zod';
 
 /** `name` is the key in lower case, without separators. */
-type IsInstruction = (name: string, object: Readonly<Record<string, unknown>>) => boolean;
+type IsInstruction = (name: string, object: Readonly<Record<string, unknown>>, value: unknown) => boolean;
 
 const DRY_RUN = /^(dryrun|validateonly)$/;
 
@@ -20,7 +20,7 @@ export function knownKeys<Shape extends z.ZodRawShape>(
       if (Object.hasOwn(shape, key)) return true;
       const name = key.toLowerCase().replaceAll(/[\s._-]/g, '');
       const isSet = value !== false && value !== null && !(Array.isArray(value) && value.length === 0);
-      return isSet && (DRY_RUN.test(name) || isInstruction(name, object));
+      return isSet && (DRY_RUN.test(name) || isInstruction(name, object, value));
     };
     return Object.fromEntries(Object.entries(object).filter(isKept));
   };

@@ -19,6 +19,7 @@ test('accepts the JSON output of a rebalance', () => {
 
 test.each([
   ',"observers":[]',
+  ',"observed":"2026-05-01"',
   ',"current":[1],"state":"complete"',
   ',"leader":1,"isr":[1]',
   ',"//":"a","//":"b"',

@@ -24,7 +24,10 @@ const partitionSchema = knownKeys(
     observers: z.array(id).max(0, 'observers are not supported').optional(),
   },
   // A misspelled optional key would drop its directories or replicas.
-  (name) => nearNames(name, ['logdirs', 'observers'], 1).some((near) => near[0] === name[0]),
+  (name, _partition, value) =>
+    nearNames(name, Array.isArray(value) ? ['logdirs', 'observers'] : ['logdirs'], 1).some(
+      (near) => near[0] === name[0],
+    ),
 );
 const planSchema = knownKeys({ version: z.literal(1).default(1), partitions: z.array(partitionSchema).min(1) });
 
