@@ -74,6 +74,7 @@ export interface WorldOptions {
   readonly slicing?: Slicing;
   readonly encrypt?: LogManagerOptions['encrypt'];
   readonly mayUseStateCheckpoints?: () => boolean;
+  readonly mayUseUnclaimedFiles?: () => boolean;
   readonly directory?: string;
   readonly peers?: LogManagerOptions['peers'];
   readonly limits?: Partial<LogLimits>;
@@ -117,6 +118,7 @@ export class World {
       clusterId: owner.clusterId ?? 'cluster-a',
       nodeId: owner.nodeId ?? 1,
       factory: this.options.factory ?? this.#memoryUntilCrash(),
+      mayUseUnclaimedFiles: this.options.mayUseUnclaimedFiles ?? (() => true),
       mayUseStateCheckpoints: this.options.mayUseStateCheckpoints ?? (() => true),
       ...(this.options.encrypt === undefined ? {} : { encrypt: this.options.encrypt }),
       // Disable the journal, which would repair the corruption that tests inject into a log's database.

@@ -22,7 +22,7 @@ export const QUEUE_VERSION = 'queue.version';
 /** The levels that this release uses for a new cluster, and the highest that it supports. */
 export const SUPPORTED_METADATA_VERSION = 13;
 export const SUPPORTED_TRANSACTION_VERSION = 6;
-export const SUPPORTED_STORAGE_VERSION = 4;
+export const SUPPORTED_STORAGE_VERSION = 5;
 export const SUPPORTED_STREAMS_VERSION = 1;
 export const SUPPORTED_QUEUE_VERSION = 1;
 
@@ -64,6 +64,8 @@ const CAPABILITIES = {
   stateCheckpoints: [STORAGE_VERSION, 3, "checkpoints of the logs' state"],
   /** Only release 0.4 writes them. An earlier one would read holes in value files, and reject the journal's records. */
   sharedFiles: [STORAGE_VERSION, 4, 'shared files, which store large batches once'],
+  /** Release 0.4 would not find the batches of a partition whose directory comes back. */
+  unclaimedFiles: [STORAGE_VERSION, 5, 'dissolving shared files while a partition is absent'],
   streamsGroups: [STREAMS_VERSION, 1, 'streams groups'],
   /** An earlier release would ignore a pause, a rate or a filter, and cannot load a redriven record. */
   durableCalls: [QUEUE_VERSION, 1, 'queue controls, dead letter operations and durable calls'],

@@ -50,6 +50,7 @@ export function logManagerOptions(
     mayUseValueFiles: () => supports(follower.image, 'valueFiles'),
     mayUseJournalLedger: () => supports(follower.image, 'journalLedger'),
     mayUseStateCheckpoints: () => supports(follower.image, 'stateCheckpoints'),
+    mayUseUnclaimedFiles: () => supports(follower.image, 'unclaimedFiles'),
     wasTopicDeleted: (topicId) => wasDeleted(follower.image, topicId),
     mayRecordTruncations: () => supports(follower.image, 'truncations'),
     onOffline: (log, error) => owner.node?.driver.logFailed(log.topicId, log.partition, error),

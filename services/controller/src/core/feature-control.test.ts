@@ -46,7 +46,7 @@ test('upgrades a feature level when every node supports it', () => {
   expect(describeFeatures(core.image)).toEqual([
     { name: NAME, level: 1, minSupported: 1, maxSupported: SUPPORTED_METADATA_VERSION },
     { name: 'queue.version', level: 0, minSupported: 1, maxSupported: 1 },
-    { name: 'storage.version', level: 0, minSupported: 1, maxSupported: 4 },
+    { name: 'storage.version', level: 0, minSupported: 1, maxSupported: 5 },
     { name: 'streams.version', level: 0, minSupported: 1, maxSupported: 1 },
     { name: 'transaction.version', level: 0, minSupported: 2, maxSupported: 6 },
   ]);

@@ -119,6 +119,8 @@ export interface LogManagerOptions {
   readonly mayUseJournalLedger?: () => boolean;
   /** Whether the cluster's storage.version allows logs to start from a checkpoint of their state, without a database. */
   readonly mayUseStateCheckpoints?: () => boolean;
+  /** Whether shared files may be dissolved while a log is absent, which release 0.4 cannot undo. Defaults to true. */
+  readonly mayUseUnclaimedFiles?: () => boolean;
   /** Whether the metadata shows that a topic was deleted. A topic that it merely lacks does not count. */
   readonly wasTopicDeleted?: (topicId: string) => boolean;
   /** Whether the cluster's metadata.version allows a record of truncated batches, which earlier releases do not update. */

@@ -8,8 +8,9 @@ const OTHER = { ...ORDERS, partition: 4 };
 const VALUES = Array.from({ length: 20 }, (_, index) => String(index).padEnd(300, '.'));
 const SHARED = `${DIRECTORY}/shared`;
 
-async function withSharedFiles(): Promise<World> {
-  const world = new World({ limits: { minValueFileBytes: 1, tailCacheBytes: 0, journalBytes: 1e6 } });
+async function withSharedFiles(mayUseUnclaimedFiles = () => true): Promise<World> {
+  const limits = { minValueFileBytes: 1, tailCacheBytes: 0, journalBytes: 1e6 };
+  const world = new World({ limits, mayUseUnclaimedFiles });
   for (const partition of [ORDERS, OTHER]) {
     const log = await world.open({}, partition);
     for (const value of VALUES) world.append(log, [value]);
@@ -51,6 +52,51 @@ test('a log whose directory is absent for two runs keeps its batches, although a
   await world.open({}, OTHER);
   await runFor(world, 10);
   expect([await sharedFiles(world), await readAll(await world.open())]).toEqual([[], VALUES]);
+  await world.stop();
+});
+
+test('below the feature level, shared files stay as release 0.4 reads them while a log is absent, and that is reported', async () => {
+  let isLevelRaised = false;
+  const world = await withSharedFiles(() => isLevelRaised);
+  const before = await sharedFiles(world);
+  await world.memory.rename(ORDERS_LOCATION, '/away');
+  await world.open({}, OTHER);
+  await runFor(world, 300);
+  expect(await sharedFiles(world)).toEqual(before);
+  expect(world.warnings.filter((message) => message.startsWith('Shared files are kept'))).toHaveLength(1);
+  isLevelRaised = true;
+  await runFor(world, 10);
+  expect((await sharedFiles(world)).some((name) => name.endsWith('.unclaimed'))).toBe(true);
+  await world.stop();
+});
+
+test('below the feature level, shared files are dissolved after a crash, although a log keeps being written', async () => {
+  const world = await withSharedFiles(() => false);
+  const write = async (log: Awaited<ReturnType<World['open']>>) => {
+    world.append(log, VALUES.slice(0, 1));
+    await log.whenStable();
+  };
+  await write(await world.open());
+  world.crash();
+  const log = await world.open();
+  await world.open({}, OTHER);
+  for (let second = 0; second < 30; second++) {
+    await write(log);
+    await runFor(world, 1);
+  }
+  expect(await sharedFiles(world)).toEqual([]);
+  await world.stop();
+});
+
+test('the remains of a deleted log do not stand for an absent log of the same partition', async () => {
+  const world = await withSharedFiles();
+  await world.memory.rename(ORDERS_LOCATION, '/away');
+  await world.open({}, OTHER);
+  await (await world.memory.open(`${ORDERS_LOCATION}.deleted`, { createIfMissing: true })).close();
+  await runFor(world, 60);
+  await world.stop(1);
+  await world.memory.rename('/away', ORDERS_LOCATION);
+  expect(await readAll(await world.open())).toEqual(VALUES);
   await world.stop();
 });
 

@@ -136,6 +136,7 @@ export async function beginJournal(
     sharedFiles: {
       onLost,
       permitUnclaimed,
+      mayKeepUnclaimed: options.mayUseUnclaimedFiles ?? (() => true),
       onFailed: reporter(
         'Failed to move batches from the shared files of a log directory to their partitions',
         'check the disk, its free space and the permissions of its directories; the broker keeps the batches, and retries',

@@ -74,6 +74,7 @@ async function begin(
       beforeReplay: async () => undefined,
       isAllowed: () => true,
       sharedFiles: {
+        mayKeepUnclaimed: () => true,
         permitUnclaimed: async () => (hasPermit ? DISPOSABLE.temporary : undefined),
         onLost: (location) => failures.push(`lost ${location}`),
         onFailed: () => failures.push('shared'),

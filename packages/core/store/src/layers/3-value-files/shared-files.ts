@@ -3,7 +3,8 @@
  * of many stores, which refer to them by extents (sparse-value-files.ts). The file itself does not name those stores.
  *
  * A step writes the values at the end of a file into their stores, and truncates the file. So it needs very little free
- * space, it can be repeated after a crash, and release 0.4 can read every state in between.
+ * space, it can be repeated after a crash, and release 0.4 can read every state in between, except
+ * for `.unclaimed` files.
  *
  * Invariants:
  *   SF1  a file is unchanged while a journal file refers to it;
@@ -27,6 +28,8 @@ import type { SparseContext } from './sparse-value-files.js';
 export interface SharedFilesOwner {
   /** The permit for bytes that no store claims. Undefined unless every store that may have values is among `names`. */
   readonly permitUnclaimed: (names: readonly string[]) => Promise<Permit | undefined>;
+  /** Whether `.unclaimed` files may be written. If not, nothing is dissolved without that permit. */
+  readonly mayKeepUnclaimed: () => boolean;
   /** The files of this store have changed. */
   readonly onChanged: (location: string) => void;
   /** Values of this store are missing or unreadable. Called once for each location. */
@@ -143,7 +146,7 @@ export class SharedFiles {
           !failed.has(source) &&
           !this.#pinned.has(source.id) &&
           (source.size > 0 || source.id !== this.#highestId) &&
-          (this.#permit !== undefined || !isUnclaimed(source)),
+          this.#mayCut(source, this.#permit),
       );
       due.sort((a, b) => Number(this.#released.has(b.id)) - Number(this.#released.has(a.id)));
       const [first] = due;
@@ -201,10 +204,14 @@ export class SharedFiles {
     // Every store must have been present both before and after the visit.
     const permit = errors.length === 0 ? this.#permit && (await this.#askPermit()) : undefined;
     for (const cut of cuts.values()) {
-      if (permit === undefined && isUnclaimed(cut.source)) continue;
+      if (!this.#mayCut(cut.source, permit)) continue;
       await this.#cutOff(sources, cut, permit ?? (await this.#keepUnclaimed(sources, cut)));
     }
     if (errors.length > 0) throw errors[0];
+  }
+
+  #mayCut(source: Source, permit: Permit | undefined): boolean {
+    return permit !== undefined || (!isUnclaimed(source) && this.owner.mayKeepUnclaimed());
   }
 
   /** Afterwards, every byte of the cut is deleted or has another copy. */
