@@ -3,8 +3,8 @@
  * reads. Exits with status 1 on failure.
  *
  *   VERSION              Each release in config/releases.json. The cluster is upgraded, rolled back and upgraded again.
- *                        If `barnabas features upgrade` raises a level, an old node of each role then exits with an
- *                        explanation, and starts with this release.
+ *                        If `barnabas features upgrade` raises a level, an old node of each affected role then exits
+ *                        with an explanation, and starts with this release.
  *   shared-files         Brokers dissolve the shared files of 0.4.0, despite kills and a rollback (shared-files.ts).
  *   before-transactions  Transactions cannot be enabled until every node supports them, and work afterwards.
  *
@@ -42,6 +42,7 @@ const UPGRADES = new Map<string, Upgrade>([
 ]);
 const NAMES = [...UPGRADES.keys()];
 const UNSUPPORTED_LEVEL = /The cluster uses a metadata\.version that this node does not support\. Upgrade this node/;
+const UNSUPPORTED_BY_BROKER = /does not support \w+\.version \d+, which this cluster uses\. Upgrade the broker/;
 
 async function rollBackUntilFeaturesAreRaised(cluster: MixedCluster, isShort: boolean): Promise<void> {
   const { nodes, processes, client } = cluster;
@@ -60,7 +61,9 @@ async function rollBackUntilFeaturesAreRaised(cluster: MixedCluster, isShort: bo
   await cluster.restart(nodes.slice(0, -1), 'new');
   const levels = async (): Promise<string> =>
     (await client.admin().describeFeatures()).map(({ level }) => level).join();
-  const before = await levels();
+  const metadataVersion = async (): Promise<number | undefined> =>
+    (await client.admin().describeFeatures()).find(({ name }) => name === 'metadata.version')?.level;
+  const [before, metadataVersionBefore] = [await levels(), await metadataVersion()];
   const rejection = await raiseFeatures().then(
     () => undefined,
     (error: { readonly stderr: string }) => error.stderr,
@@ -80,8 +83,10 @@ async function rollBackUntilFeaturesAreRaised(cluster: MixedCluster, isShort: bo
   assert.match(rejection ?? '', /\w+\.version/, 'raising the levels did not fail despite an old broker');
   console.log('the feature levels are raised');
 
-  for (const node of oneOfEachRole) {
-    await cluster.expectRollbackToFail(node, UNSUPPORTED_LEVEL);
+  // The other features concern only what brokers store.
+  const affectsAll = (await metadataVersion()) !== metadataVersionBefore;
+  for (const node of affectsAll ? oneOfEachRole : processes.of('broker').slice(0, 1)) {
+    await cluster.expectRollbackToFail(node, affectsAll ? UNSUPPORTED_LEVEL : UNSUPPORTED_BY_BROKER);
     await cluster.restart([node], 'new');
   }
   await cluster.verifyStoredRecords();
