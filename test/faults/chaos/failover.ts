@@ -1,9 +1,12 @@
 /**
- * `npm run failover -- --mode kill|shutdown --runs N --partitions P`: measures how long writes pause when the broker
+ * `npm run failover -- --mode kill|machine|shutdown --runs N --partitions P`: measures how long writes pause when the broker
  * that leads all partitions is killed or shut down gracefully under load.
  *
  * kill: the time from SIGKILL to the first acknowledgement of a record sent after it, for the first and the last
  * partition. The time is split at the moment the controller fences the broker, according to the controller's log.
+ *
+ * machine: the same after SIGSTOP of that broker and a controller, which resets no connection. The controller is the
+ * active one in every second run. In both modes, fencing a running broker is a failure.
  *
  * shutdown: the latency of every record from SIGTERM until the process exits, and the errors that clients received.
  */
@@ -13,6 +16,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { BarnabasClient } from '@barnabas/client';
+import { present } from '@barnabas/common';
 import { endWith } from '../../support/suite-helpers.js';
 import { ProcessCluster } from '../../support/process-cluster.js';
 import type { ClusterNode } from '../../support/process-cluster.js';
@@ -31,7 +35,7 @@ const SETTLE_MS = 2_000;
 const POLL_MS = 100;
 
 interface Options {
-  readonly mode: 'kill' | 'shutdown';
+  readonly mode: 'kill' | 'machine' | 'shutdown';
   readonly runs: number;
   readonly partitions: number;
   readonly recordsPerSecond: number;
@@ -54,13 +58,12 @@ async function main(): Promise<number> {
   const dataDir = mkdtempSync(path.join(os.tmpdir(), 'barnabas-failover-'));
   const set = {
     'broker.session.timeout.ms': 1_000,
-    'broker.heartbeat.interval.ms': 200,
     // Disables automatic leader rebalancing, so that leaders stay where a run puts them.
     'auto.leader.rebalance.enable': 'false',
     ...Object.fromEntries(assignments),
   };
   const options: Options = {
-    mode: values.mode === 'shutdown' ? 'shutdown' : 'kill',
+    mode: values.mode === 'shutdown' || values.mode === 'machine' ? values.mode : 'kill',
     runs: Number(values.runs),
     partitions: Number(values.partitions),
     recordsPerSecond: Number(values.rate),
@@ -119,9 +122,10 @@ class Failover {
     for (let run = 1; run <= runs; run++) {
       const leader = await this.#ready();
       await sleep(SETTLE_MS);
-      const line = mode === 'kill' ? await this.#kill(leader) : await this.#shutdown(leader);
-      console.log(`run ${run}: ${leader.name}: ${line}`);
-      await this.cluster.startNode(leader);
+      const lost = mode === 'machine' ? [leader, await this.#controller(run % 2 === 0)] : [leader];
+      const line = mode === 'shutdown' ? await this.#shutdown(leader) : await this.#lose(lost);
+      console.log(`run ${run}: ${lost.map(({ name }) => name).join(' and ')}: ${line}`);
+      await Promise.all(lost.map((node) => this.cluster.startNode(node)));
     }
     this.#load.stop();
     await loading;
@@ -129,7 +133,9 @@ class Failover {
     for (const [name, latencies] of this.#results) console.log(`${name}: ${latencies.toString()}`);
     const errors = [...this.#load.errors].map(([name, count]) => `${count} ${name}`).join(', ') || 'none';
     console.log(`${this.#load.acknowledged} acknowledged; errors that clients received: ${errors}`);
-    if (this.#load.errors.size > 0) process.exitCode = 1;
+    const falseFencings = Math.max(0, this.#fencingTimes().length - runs);
+    if (mode !== 'shutdown') console.log(`running brokers that were fenced: ${falseFencings}`);
+    if (this.#load.errors.size > 0 || falseFencings > 0) process.exitCode = 1;
   }
 
   /** All replicas in sync, and one broker leading everything. */
@@ -155,11 +161,21 @@ class Failover {
     }
   }
 
-  async #kill(leader: ClusterNode): Promise<string> {
+  async #controller(isActive: boolean): Promise<ClusterNode> {
+    const { leaderId } = await this.#client.admin().describeQuorum();
+    const controller = this.cluster.of('controller').find(({ id }) => (id === leaderId) === isActive);
+    return present(controller, 'a controller');
+  }
+
+  async #lose(nodes: readonly ClusterNode[]): Promise<string> {
+    const killAll = (): Promise<unknown> => Promise.all(nodes.map((node) => this.cluster.kill(node)));
+    const isSilent = this.options.mode === 'machine';
     const [killedAt, killedMs] = [Date.now(), performance.now()];
-    await this.cluster.kill(leader);
+    if (isSilent) for (const node of nodes) node.process?.signal('SIGSTOP');
+    else await killAll();
     const { firstMs, lastMs } = await this.#load.measure(killedMs);
-    const fencedMs = this.#fencedAt(killedAt) - killedAt;
+    if (isSilent) await killAll();
+    const fencedMs = Math.max(...this.#fencingTimes()) - killedAt;
     this.#add('first partition', firstMs);
     this.#add('last partition', lastMs);
     this.#add('of which detection', fencedMs);
@@ -181,17 +197,14 @@ class Failover {
     return `stopped after ${Math.round(stoppedMs)} ms; produce latency ${latencies.toString()}`;
   }
 
-  /** The time at which a controller last fenced a broker, from its log, in epoch milliseconds. */
-  #fencedAt(after: number): number {
-    for (const { name } of this.cluster.of('controller')) {
-      const lines = readFileSync(path.join(this.dataDir, 'logs', `${name}.log`), 'utf8').split('\n');
-      for (const line of lines.reverse()) {
-        if (!line.includes('Fenced a broker')) continue;
-        const timeMs = Date.parse((JSON.parse(line) as { time: string }).time);
-        if (timeMs >= after) return timeMs;
-      }
-    }
-    return Number.NaN;
+  /** The times at which a controller fenced a broker, from the logs, in epoch milliseconds. */
+  #fencingTimes(): number[] {
+    return this.cluster.of('controller').flatMap(({ name }) =>
+      readFileSync(path.join(this.dataDir, 'logs', `${name}.log`), 'utf8')
+        .split('\n')
+        .filter((line) => line.includes('Fenced a broker'))
+        .map((line) => Date.parse((JSON.parse(line) as { time: string }).time)),
+    );
   }
 
   #add(name: string, ms: number): void {
