@@ -20,7 +20,7 @@ import { reportFailedClose } from './store-handle.js';
 export const offlineLogStores: StoreFactory = withJournal(logStoreFactory, CHECKPOINTS);
 
 export type JournalOwner = Pick<JournalEnvironment, 'onFlushFailed' | 'onChanged' | 'beforeReplay' | 'checkReplay'> &
-  Omit<JournalEnvironment['sharedFiles'], 'onFailed'>;
+  Omit<JournalEnvironment['sharedFiles'], 'onFailed' | 'mayKeepUnclaimed'>;
 
 /** Its records need as much space again in their logs, and both must fit into the 5 % of the disk that brokers reserve. */
 const MAX_JOURNAL_SHARE = 0.025;
