@@ -150,17 +150,17 @@ function createContext(
     note,
     async withClient(use, { bootstrap = target().bootstrap, graceMs = GRACE_MS, ...more } = {}) {
       const { interrupted } = terminal;
-      const orInterrupted = <T>(work: Promise<T>, ms: number) => interruptible(work, interrupted, ms);
-      if (connect === undefined) await orInterrupted(assertReachable(bootstrap, isTls(target())), 0);
-      const { createClient, warningEnvironment } = await import('./connection/load-client.js');
       const paint = painter(terminal.stderrIsTerminal, terminal.environment);
-      const environment = warningEnvironment((line) => note(`${paint('yellow', 'warning:')} ${line}`));
+      const warn = (line: string) => note(`${paint('yellow', 'warning:')} ${line}`);
+      if (connect === undefined) await assertReachable(bootstrap, isTls(target()), { onWaiting: warn, interrupted });
+      const { createClient, warningEnvironment } = await import('./connection/load-client.js');
+      const environment = warningEnvironment(warn);
       const { clientId, security } = target();
       const client = (connect ?? createClient)({ bootstrap, clientId, security, environment, ...more });
       // Keep the process alive, because the client's own timers do not do so between connections.
       const hold = setInterval(() => undefined, HOLD_MS);
       try {
-        return await orInterrupted(use(client), graceMs);
+        return await interruptible(use(client), interrupted, graceMs);
       } catch (error) {
         if (interrupted.aborted) throw error;
         const { withTopicSuggestion } = await import('./connection/topic-suggestion.js');

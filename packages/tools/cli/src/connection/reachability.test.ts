@@ -1,7 +1,11 @@
 import { once } from 'node:events';
 import http2 from 'node:http2';
-import type { AddressInfo } from 'node:net';
-import { probeNode } from './reachability.js';
+import { createServer } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { BarnabasError } from '@barnabas/protocol';
+import { explain } from '../terminal/errors.js';
+import { assertReachable, probeNode } from './reachability.js';
 
 afterEach(() => jest.restoreAllMocks());
 
@@ -26,4 +30,74 @@ test('a probe closes its session outside the callbacks of HTTP/2, where a reset 
   await new Promise((resolve) => server.close(resolve));
 
   expect(events.slice(0, 2)).toEqual(['next turn', 'destroyed']);
+});
+
+describe('an address whose connections are silent', () => {
+  const node = http2.createServer();
+  const sockets: Socket[] = [];
+  const service = createServer((socket) => sockets.push(socket.on('error', () => {})));
+  let address: string;
+
+  beforeEach(async () => {
+    await once(service.listen(0, '127.0.0.1'), 'listening');
+    address = `127.0.0.1:${(service.address() as AddressInfo).port}`;
+    jest.useFakeTimers({ doNotFake: ['setImmediate', 'nextTick'] });
+  });
+  afterEach(async () => {
+    // No attempt outlives the check.
+    await nextTurn();
+    await nextTurn();
+    const timers = jest.getTimerCount();
+    jest.useRealTimers();
+    for (const socket of sockets.splice(0)) socket.destroy();
+    await new Promise((resolve) => service.close(resolve));
+    expect(timers).toBe(0);
+  });
+
+  /** Lets the time pass in which the command opens `count` more connections. */
+  async function awaitAttempts(count: number): Promise<void> {
+    for (let attempt = 0; attempt < count; attempt++) {
+      const accepted = once(service, 'connection');
+      jest.advanceTimersByTime(2_000);
+      await accepted;
+    }
+  }
+
+  test.each([
+    ['a later connection reaches another gateway', 8, 8],
+    ['a busy gateway responds on the first connection', 2, 0],
+  ])('is reachable if %s', async (_, attempts, answered) => {
+    const onWaiting = jest.fn();
+    const reachable = assertReachable([address], false, { onWaiting });
+    await once(service, 'connection');
+    await awaitAttempts(attempts);
+    node.emit('connection', sockets[answered]);
+
+    await expect(reachable).resolves.toBeUndefined();
+    expect(onWaiting).toHaveBeenCalledTimes(attempts > 2 ? 1 : 0);
+  });
+
+  test('fails after the timeout, without advising to start a node', async () => {
+    const failure = assertReachable([address]).catch((error: Error) => error.message);
+    await once(service, 'connection');
+    await awaitAttempts(29);
+    jest.advanceTimersByTime(2_000);
+
+    expect(await failure).toMatch(/^Cannot connect to \S+ within 60 s \(.*\)\. Check the network /);
+  });
+
+  test('is no longer tried after an interruption', async () => {
+    const interruption = new AbortController();
+    const reachable = assertReachable([address], false, { interrupted: interruption.signal });
+    await once(service, 'connection');
+    interruption.abort();
+    jest.advanceTimersByTime(0);
+
+    await expect(reachable).rejects.toThrow('Interrupted');
+  });
+});
+
+test('a connection that times out during a command does not advise starting a node', () => {
+  const error = new BarnabasError('NETWORK_EXCEPTION', 'connect ETIMEDOUT: no response within 5000 ms');
+  expect(explain(error, () => 'gateway:7600').text).toContain('Check the network and the machines behind gateway:7600');
 });

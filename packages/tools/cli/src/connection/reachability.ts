@@ -1,33 +1,92 @@
 /**
  * Checks whether a node responds at the address that a command will use. A client waits for an unavailable cluster, for
- * minutes if necessary, but a command-line user needs an immediate error.
+ * minutes if necessary, but a command-line user needs an immediate error if nothing listens there. A silent address is
+ * retried, because a load balancer may still send some connections to a lost machine.
  */
+import { setMaxListeners } from 'node:events';
 import { connect } from 'node:http2';
 import type { ClientHttp2Session } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { CliError } from '../terminal/errors.js';
+import { interruptible } from '../terminal/interruption.js';
 
 const CONNECT_TIMEOUT_MS = 5_000;
-/** Long enough that a busy node is not mistaken for another kind of server. */
+/** Long enough for a busy node to respond. */
 const RESPONSE_TIMEOUT_MS = 10_000;
+/** The client's default.api.timeout.ms. Kubernetes takes about 50 s to remove a lost machine from a Service. */
+const TOTAL_TIMEOUT_MS = 60_000;
+const ATTEMPT_INTERVAL_MS = 2_000;
 /** The code for a server that is listening but is not a Barnabas node. */
 const NO_NODE = 'no node';
+/** The code for a connection that is accepted, but on which nothing arrives. */
+const NO_RESPONSE = 'no response';
+/** The results of connecting to a lost machine. Another connection to the same address may reach another machine. */
+const SILENCE: readonly (string | undefined)[] = ['ETIMEDOUT', 'EHOSTUNREACH', NO_RESPONSE];
+
+export interface ReachabilityOptions {
+  /** Called once, if no address has responded after the first attempts. */
+  readonly onWaiting?: (message: string) => void;
+  readonly interrupted?: AbortSignal;
+}
 
 /** Throws unless a node responds at one of the addresses. With TLS, checks only that something is listening. */
-export async function assertReachable(bootstrap: readonly string[], isTls = false): Promise<void> {
+export async function assertReachable(
+  bootstrap: readonly string[],
+  isTls = false,
+  { onWaiting, interrupted = new AbortController().signal }: ReachabilityOptions = {},
+): Promise<void> {
+  const [addresses, seconds] = [bootstrap.join(','), TOTAL_TIMEOUT_MS / 1000];
+  const finished = new AbortController();
+  const { signal } = finished;
+  // Every open attempt listens to it.
+  setMaxListeners(0, signal);
+  const waiting = `${addresses} has not responded yet; retrying for up to ${seconds} s`;
+  const notice = setTimeout(() => onWaiting?.(waiting), CONNECT_TIMEOUT_MS);
+  const attempt = (address: string): Promise<void> =>
+    isTls ? assertListening(address, signal) : withSession(address, () => Promise.resolve(), signal);
   try {
-    await Promise.any(
-      bootstrap.map((address) => (isTls ? assertListening(address) : withSession(address, () => Promise.resolve()))),
-    );
+    const attempts = bootstrap.map((address) => repeatWhileSilent(() => attempt(address), signal));
+    await interruptible(Promise.any(attempts), interrupted, 0);
   } catch (error) {
-    const failures = (error as AggregateError).errors as readonly NodeJS.ErrnoException[];
-    const isOther = failures.some(({ code }) => code === NO_NODE);
-    const text = isOther
-      ? `The server at ${bootstrap.join(',')} does not respond like a Barnabas node. Specify the gRPC port of a gateway or broker with --bootstrap host:port. For TLS, use a --profile with security.protocol.`
-      : `Cannot connect to ${bootstrap.join(',')} (${failures[0]?.code ?? 'no connection'}). Start a node with "barnabas start", or specify another address with --bootstrap host:port.`;
+    if (error instanceof CliError) throw error;
+    const codes = ((error as AggregateError).errors as readonly NodeJS.ErrnoException[]).map(({ code }) => code);
+    const silence = codes.find((code) => SILENCE.includes(code));
+    let text = `Cannot connect to ${addresses} (${codes[0] ?? 'no connection'}). Start a node with "barnabas start", or specify another address with --bootstrap host:port.`;
+    if (codes.includes(NO_NODE)) {
+      text = `The server at ${addresses} does not respond like a Barnabas node. Specify the gRPC port of a gateway or broker with --bootstrap host:port. For TLS, use a --profile with security.protocol.`;
+    } else if (silence !== undefined) {
+      text = `Cannot connect to ${addresses} within ${seconds} s (${silence}). Check the network and the machines behind that address, or specify the gRPC port of another gateway with --bootstrap host:port.`;
+    }
     throw new CliError(text, undefined, 'NETWORK_EXCEPTION');
+  } finally {
+    clearTimeout(notice);
+    finished.abort();
   }
+}
+
+/** Starts attempts until one has a result other than silence. Earlier ones stay open, so a busy node can still respond. */
+function repeatWhileSilent(attempt: () => Promise<void>, signal: AbortSignal): Promise<void> {
+  const timers: NodeJS.Timeout[] = [];
+  return new Promise<void>((resolve, reject) => {
+    let last: Error = failure('ETIMEDOUT');
+    const start = (): void => {
+      attempt().then(resolve, (error: NodeJS.ErrnoException) => {
+        last = error;
+        if (!SILENCE.includes(error.code)) reject(error);
+      });
+    };
+    timers.push(
+      setTimeout(() => reject(last), TOTAL_TIMEOUT_MS),
+      setInterval(start, ATTEMPT_INTERVAL_MS),
+    );
+    signal.addEventListener('abort', () => reject(last));
+    start();
+  }).finally(() => timers.forEach(clearTimeout));
+}
+
+function failure(code: string): Error {
+  return Object.assign(new Error(code), { code });
 }
 
 export interface ProbeResult {
@@ -59,43 +118,49 @@ export function probeNode(address: string): Promise<ProbeResult> {
 }
 
 /** Rejects with an error that has a code unless something listens there. */
-function assertListening(address: string): Promise<void> {
+function assertListening(address: string, signal: AbortSignal): Promise<void> {
   const index = address.lastIndexOf(':');
   const host = address.slice(0, index).replace(/^\[(.*)\]$/, '$1');
   return new Promise((resolve, reject) => {
-    const socket = connectTcp({ host, port: Number(address.slice(index + 1)), timeout: CONNECT_TIMEOUT_MS });
+    const socket = connectTcp({ host, port: Number(address.slice(index + 1)), timeout: CONNECT_TIMEOUT_MS, signal });
     const end = (settle: () => void) => {
       socket.destroy();
       settle();
     };
     socket.once('connect', () => end(resolve));
     socket.once('error', (error) => end(() => reject(error)));
-    socket.once('timeout', () => end(() => reject(Object.assign(new Error('no response'), { code: 'ETIMEDOUT' }))));
+    socket.once('timeout', () => end(() => reject(failure('ETIMEDOUT'))));
   });
 }
 
 /** Runs `use` once the peer has responded with HTTP/2, then closes the connection. */
-async function withSession<T>(address: string, use: (session: ClientHttp2Session) => Promise<T>): Promise<T> {
+async function withSession<T>(
+  address: string,
+  use: (session: ClientHttp2Session) => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
   const session = connect(`http://${address}`);
   let timer: NodeJS.Timeout | undefined;
   try {
     return await new Promise<T>((resolve, reject) => {
       let isConnected = false;
-      const fail = (code: string) => reject(Object.assign(new Error(code), { code }));
+      const fail = (code: string) => reject(failure(code));
+      signal?.addEventListener('abort', () => fail('ABORT_ERR'));
       timer = setTimeout(() => fail('ETIMEDOUT'), CONNECT_TIMEOUT_MS);
       session.once('connect', () => {
+        if (session.destroyed) return;
         isConnected = true;
         clearTimeout(timer);
-        timer = setTimeout(() => fail(NO_NODE), RESPONSE_TIMEOUT_MS);
+        timer = setTimeout(() => fail(NO_RESPONSE), RESPONSE_TIMEOUT_MS);
       });
       session.once('remoteSettings', () => void use(session).then(resolve, reject));
       session.on('error', (error: NodeJS.ErrnoException) => fail(isConnected ? NO_NODE : (error.code ?? 'failed')));
       session.once('close', () => fail(isConnected ? NO_NODE : 'ECONNRESET'));
     });
   } finally {
-    clearTimeout(timer);
     // Resetting a stream inside an HTTP/2 callback can crash Node.js.
     await nextTurn();
     session.destroy();
+    clearTimeout(timer);
   }
 }

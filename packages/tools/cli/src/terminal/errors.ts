@@ -19,7 +19,9 @@ export interface Explanation {
 type Rephrase = (message: string, bootstrap: string) => string;
 
 const unreachable: Rephrase = (message, bootstrap) =>
-  `${withoutPeriod(message)}. Is a node running at ${bootstrap}? Start one with "barnabas start", or specify another address with --bootstrap host:port.`;
+  /ETIMEDOUT|EHOSTUNREACH/.test(message)
+    ? `${withoutPeriod(message)}. Check the network and the machines behind ${bootstrap}, or specify another address with --bootstrap host:port.`
+    : `${withoutPeriod(message)}. Is a node running at ${bootstrap}? Start one with "barnabas start", or specify another address with --bootstrap host:port.`;
 
 /** The command that lists each kind of named resource. */
 const LISTS: readonly (readonly [noun: string, command: string])[] = [
