@@ -27,8 +27,10 @@ const (
 
 func (c *Client) gateway() *gateway { return c.gateways[c.current.Load()] }
 
-// avoid moves new calls to the next address, unless another failed call has done so already.
+// avoid moves new calls to the next address, unless another failed call has done so already. It also replaces a
+// silent connection.
 func (c *Client) avoid(g *gateway) {
+	g.replaceIfSilent()
 	if current := c.current.Load(); c.gateways[current] == g {
 		c.current.CompareAndSwap(current, (current+1)%int64(len(c.gateways)))
 	}
@@ -103,7 +105,7 @@ func (c *Client) invoke(ctx context.Context, g *gateway, started time.Time, time
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer time.AfterFunc(warnAfter, func() { c.warnSilent(what, g) }).Stop()
-	trailer, err := c.hedging.invoke(limited, g.conn, method, request, response)
+	trailer, err := c.hedging.invoke(limited, g, method, request, response)
 	if err == nil {
 		return nil
 	}

@@ -9,17 +9,14 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
-	grpcbackoff "google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
@@ -62,11 +59,6 @@ type Client struct {
 	replies  map[string]*replyReader // by queue
 }
 
-type gateway struct {
-	address string
-	conn    *grpc.ClientConn
-}
-
 // Connect returns a client for the gateways or proxies at addresses, which are separated by commas. An empty string
 // means $BARNABAS_BOOTSTRAP, or else 127.0.0.1:7600. Nothing is sent until the first operation.
 func Connect(addresses string, options ...Option) (*Client, error) {
@@ -89,10 +81,6 @@ func Connect(addresses string, options ...Option) (*Client, error) {
 		grpc.WithTransportCredentials(transport),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           grpcbackoff.Config{BaseDelay: 200 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
-			MinConnectTimeout: c.requestTimeout,
-		}),
 		// Fixed windows turn off the pings that estimate the bandwidth, each of which would wake the server.
 		grpc.WithStaticStreamWindowSize(4 << 20),
 		grpc.WithStaticConnWindowSize(16 << 20),
@@ -110,27 +98,6 @@ func Connect(addresses string, options ...Option) (*Client, error) {
 	c.closed, c.markClosed = context.WithCancel(context.Background())
 	c.stopping, c.stop = context.WithCancel(c.closed)
 	return c, nil
-}
-
-func openGateway(address string, options []grpc.DialOption) (*gateway, error) {
-	host, port, _ := net.SplitHostPort(address)
-	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-		return nil, invalid("an address must have the form host:port, not %q", address)
-	}
-	if isLoopback(host) {
-		options = append(slices.Clip(options), grpc.WithNoProxy())
-	}
-	conn, err := grpc.NewClient("dns:///"+address, options...)
-	if err != nil {
-		return nil, cannot("connect to "+address, err)
-	}
-	return &gateway{address, conn}, nil
-}
-
-// isLoopback reports whether the host is this machine, which a proxy from the environment could not reach.
-func isLoopback(host string) bool {
-	name, ip := strings.TrimSuffix(strings.ToLower(host), "."), net.ParseIP(host)
-	return name == "localhost" || strings.HasSuffix(name, ".localhost") || ip.IsLoopback() || ip.IsUnspecified()
 }
 
 // Close stops consumers, workers and transforms, flushes producers, and closes the connections. It waits 30 seconds
@@ -178,7 +145,7 @@ func (c *Client) Close() error {
 func (c *Client) closeConnections() error {
 	var errs []error
 	for _, g := range c.gateways {
-		errs = append(errs, g.conn.Close())
+		errs = append(errs, g.close())
 	}
 	return errors.Join(errs...)
 }

@@ -3,6 +3,8 @@ package barnabas
 import (
 	"context"
 	"time"
+
+	"google.golang.org/grpc"
 )
 
 // WithShortLivedTokens authenticates with tokens that have this lifetime.
@@ -42,4 +44,14 @@ func StateOf(c *Consumer) (state struct{ Taken, Full, Revoked int64 }) {
 		}
 	})
 	return state
+}
+
+// ReplaceChannel replaces the current channel as if it were silent, and returns it.
+func ReplaceChannel(c *Client) *grpc.ClientConn {
+	g := c.gateway()
+	old := g.acquire()
+	defer g.release(old)
+	old.heardAfter.Store(int64(-time.Hour))
+	g.replaceIfSilent()
+	return old.ClientConn
 }

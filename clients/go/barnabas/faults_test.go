@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -310,4 +311,18 @@ func TestAWorkerRetriesWithASingleCall(t *testing.T) {
 	}
 	stop()
 	<-done
+}
+
+func TestAReplacedChannelIsClosedAfterItsCalls(t *testing.T) {
+	gateway, ctx := &scripted{}, t.Context()
+	client := gateway.start(t)
+	delivery := must(client.NewProducer(barnabas.ProducerConfig{})).Send(ctx, message("slow"))
+	gateway.expect(t, "slow")
+	old := barnabas.ReplaceChannel(client)
+	equal(t, old.GetState(), connectivity.Ready)
+	gateway.answer(&pb.ProduceResult{BaseOffset: 7})
+	equal(t, must(delivery.Wait(ctx)).Offset, 7)
+	for state := old.GetState(); state != connectivity.Shutdown; state = old.GetState() {
+		old.WaitForStateChange(ctx, state)
+	}
 }

@@ -101,7 +101,7 @@ func (h *hedging) shortTimeout(usual time.Duration, failures int) time.Duration 
 }
 
 // invoke makes a unary call. The caller must cancel ctx afterwards, which ends the other copies.
-func (h *hedging) invoke(ctx context.Context, conn *grpc.ClientConn, method string, request, response proto.Message) (trailer metadata.MD, err error) {
+func (h *hedging) invoke(ctx context.Context, conn grpc.ClientConnInterface, method string, request, response proto.Message) (trailer metadata.MD, err error) {
 	if !hedgedMethods[method] {
 		began := time.Now()
 		if err = conn.Invoke(ctx, method, request, response, grpc.Trailer(&trailer), compressorFor(request)); err == nil {

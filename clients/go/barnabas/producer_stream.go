@@ -110,7 +110,7 @@ func (s *produceStream) read(ctx context.Context, codec Compression) error {
 	s.client.mu.Lock()
 	s.renewAt = s.client.renewAt
 	s.client.mu.Unlock()
-	call, err := pb.NewLogServiceClient(s.gateway.conn).ProduceStream(ctx, withStreamCodec, codec.callOption())
+	call, err := pb.NewLogServiceClient(s.gateway).ProduceStream(ctx, withStreamCodec, codec.callOption())
 	if err != nil {
 		return err
 	}

@@ -90,7 +90,7 @@ func openStream[Response any](ctx context.Context, pauses *backoff, method strin
 
 func (s *stream[Response]) read(method string) (metadata.MD, error) {
 	began := time.Now()
-	call, err := s.gateway.conn.NewStream(s.ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method, withStreamCodec)
+	call, err := s.gateway.NewStream(s.ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method, withStreamCodec)
 	if err != nil {
 		return nil, err
 	}

@@ -208,3 +208,26 @@ def test_admin_retries_share_a_request_id(gateway: Gateway, client: barnabas.Cli
         with pytest.raises(barnabas.AlreadyExistsError):
             client.admin.create_topic("t")
     assert ids[0] == ids[1] != ids[2]
+
+
+def test_a_silent_channel_is_replaced_and_closed_after_its_calls(gateway: Gateway, client: barnabas.Client) -> None:
+    gateway.replies = [gateway.hold]
+    connection = client._connection
+    produce = _connection.Method("LogService/Produce", logs.ProduceResponse)
+    old = connection.gateway()
+    old.heard_at = float("inf")
+    connection.avoid(old)
+    assert connection.gateway() is old
+    with ThreadPoolExecutor(1) as pool:
+        slow = pool.submit(connection.attempt, produce, logs.ProduceRequest(), "produce")
+        until(lambda: gateway.requests)
+        old.heard_at = float("-inf")
+        connection.avoid(old)
+        channel = old.channel
+        del old
+        assert connection.gateway().channel is not channel
+        gateway.held.set()
+        assert slow.result().results[0].base_offset == 100
+    until(lambda: connection.gateway() and not connection._retired)
+    with pytest.raises(ValueError, match="closed channel"):
+        channel.unary_unary(produce.path)(b"")

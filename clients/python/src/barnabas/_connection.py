@@ -13,7 +13,7 @@ import weakref
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Generic, ParamSpec, TypeVar
 
 import grpc
@@ -21,7 +21,7 @@ from google.protobuf.message import Message
 
 from . import _hedging, _process
 from ._monitor import MAX_WAIT
-from ._status import from_status, in_context, make_error
+from ._status import from_status, in_context, is_from_gateway, make_error
 from .errors import AuthenticationError, BarnabasError, ClosedError
 from .security import TLS, Credentials, OAuth, Plain, _is_loopback
 from .v1.authentication_service_pb2 import AuthenticateResponse
@@ -49,6 +49,9 @@ _CHANNEL_OPTIONS: list[tuple[str, Any]] = [
     ("grpc.keepalive_time_ms", 10_000),
     ("grpc.keepalive_timeout_ms", 5_000),
     ("grpc.http2.ping_timeout_ms", 5_000),
+    # A fixed window turns off the pings that estimate the bandwidth, which time out on a slow link or a busy gateway.
+    ("grpc.http2.bdp_probe", 0),
+    ("grpc.http2.lookahead_bytes", 4 * 1024 * 1024),
     ("grpc.http2.max_pings_without_data", 0),
     ("grpc.initial_reconnect_backoff_ms", 200),
     ("grpc.max_reconnect_backoff_ms", 1_000),
@@ -72,10 +75,24 @@ class Method(Generic[Response]):
 _AUTHENTICATE = Method("AuthenticationService/Authenticate", AuthenticateResponse)
 
 
-@dataclass(frozen=True)
+@dataclass(eq=False)
 class Gateway:
+    """One channel to an address. The channel stays open while a call holds this object."""
+
     address: str
     channel: grpc.Channel
+    attempt: int
+    """The number of consecutive channels that have had no response, including this one."""
+    heard_at: float = field(default_factory=time.monotonic)
+
+    def note_response(self) -> None:
+        self.attempt, self.heard_at = 0, time.monotonic()
+
+
+def _connect_timeout(attempt: int) -> float:
+    """Short, because a load balancer may send one connection to a lost machine and the next elsewhere. Every fourth
+    attempt waits longer, for a gateway that is only busy."""
+    return 10.0 if attempt > 0 and attempt % 4 == 0 else 4.0
 
 
 def _security_from_environment() -> tuple[TLS | None, Credentials | None]:
@@ -160,9 +177,9 @@ class Connection:
         self._tls = settings
         self._tls_files = settings._read() if settings else ()
         self._tls_checked_at = time.monotonic()
-        self._tls_lock = threading.RLock()
+        self._channels_lock = threading.RLock()
         self._gateways = [self._open(name, self._tls_files) for name in names]
-        # Channels with replaced certificates, each of which stays open while a call holds its gateway.
+        # Replaced channels, each of which stays open while a call holds its gateway.
         self._retired: list[tuple[weakref.ref[Gateway], grpc.Channel]] = []
         self._current = random.randrange(len(names))
         self._credentials = credentials
@@ -172,23 +189,21 @@ class Connection:
         self._authentication_lock = threading.Lock()
         self._warned_at: dict[str, float] = {}
 
-    def _open(self, address: str, tls_files: tuple[bytes | None, ...]) -> Gateway:
+    def _open(self, address: str, tls_files: tuple[bytes | None, ...], attempt: int = 1) -> Gateway:
         tls = self._tls
-        options = _CHANNEL_OPTIONS + (
-            [("grpc.enable_http_proxy", 0)] if _is_loopback(address.rpartition(":")[0]) else []
-        )
+        # Despite its name, this option is gRPC's connect timeout.
+        options = [*_CHANNEL_OPTIONS, ("grpc.min_reconnect_backoff_ms", wire_ms(_connect_timeout(attempt)))]
+        if _is_loopback(address.rpartition(":")[0]):
+            options.append(("grpc.enable_http_proxy", 0))
         if tls is None:
-            return Gateway(address, grpc.insecure_channel(address, options))
+            return Gateway(address, grpc.insecure_channel(address, options), attempt)
         override = [("grpc.ssl_target_name_override", tls.server_name)] if tls.server_name else []
         credentials = grpc.ssl_channel_credentials(*tls_files)
-        return Gateway(address, grpc.secure_channel(address, credentials, options + override))
+        return Gateway(address, grpc.secure_channel(address, credentials, options + override), attempt)
 
     def _follow_tls_files(self, tls: TLS) -> None:
         """Opens new channels if a file was replaced, because gRPC keeps a channel's certificates forever."""
         self._tls_checked_at = time.monotonic()
-        for retired in [one for one in self._retired if one[0]() is None]:
-            self._retired.remove(retired)
-            retired[1].close()
         try:
             files = tls._read()
             if files == self._tls_files:
@@ -197,15 +212,31 @@ class Connection:
         except OSError as error:
             self.warn("Failed to load replaced certificates; the previous ones remain in use", error)
             return
-        self._retired += [(weakref.ref(gateway), gateway.channel) for gateway in self._gateways]
-        self._gateways = [self._open(gateway.address, files) for gateway in self._gateways]
         self._tls_files = files
+        for gateway in self._gateways.copy():
+            self._replace(gateway)
+
+    def _replace(self, gateway: Gateway) -> None:
+        """Gives new calls a new channel to the same address, unless that has happened already."""
+        with self._channels_lock:
+            if gateway in self._gateways and not self.closed.is_set() and not self._has_orphaned_calls:
+                fresh = self._open(gateway.address, self._tls_files, gateway.attempt + 1)
+                self._gateways[self._gateways.index(gateway)] = fresh
+                self._retired.append((weakref.ref(gateway), gateway.channel))
+
+    def _close_unused_channels(self) -> None:
+        with self._channels_lock:
+            unused = [one for one in self._retired if one[0]() is None and not self._has_orphaned_calls]
+            for retired in unused:
+                self._retired.remove(retired)
+        for _, channel in unused:
+            channel.close()
 
     def close(self) -> None:
         self.closed.set()
         if self._has_orphaned_calls:
             return
-        with self._tls_lock:
+        with self._channels_lock:
             channels = [gateway.channel for gateway in self._gateways] + [channel for _, channel in self._retired]
         for channel in channels:
             channel.close()
@@ -227,8 +258,10 @@ class Connection:
 
     def gateway(self) -> Gateway:
         self.check_process()
+        if self._retired:
+            self._close_unused_channels()
         if self._tls and time.monotonic() - self._tls_checked_at >= _TLS_CHECK_INTERVAL:
-            with self._tls_lock:
+            with self._channels_lock:
                 if not self.closed.is_set() and not self._has_orphaned_calls:
                     self._follow_tls_files(self._tls)
         if self.closed.is_set():
@@ -243,7 +276,13 @@ class Connection:
         return self._gateways[self._current].address == gateway.address
 
     def avoid(self, gateway: Gateway) -> None:
-        """Moves new calls to the next address, unless another failed call has done so already."""
+        """Moves new calls to the next address, unless another failed call has done so already.
+
+        A silent channel is also replaced: a lost machine resets nothing, and a new connection to the same address may
+        reach another gateway. Calls in flight keep the old channel, so a gateway that is only busy can finish them.
+        """
+        if time.monotonic() - gateway.heard_at >= _connect_timeout(gateway.attempt):
+            self._replace(gateway)
         current = self._current
         if self._gateways[current].address == gateway.address:
             self._current = (current + 1) % len(self._gateways)
@@ -284,6 +323,8 @@ class Connection:
         """Returns the exception for a call that began at `started`, and prepares the next attempt."""
         if self.closed.is_set():
             return ClosedError()
+        if is_from_gateway(failure):
+            gateway.note_response()
         error = from_status(failure, gateway.address, tls=self._tls is not None, stream=stream)
         if error.retriable:
             self.avoid(gateway)
@@ -339,6 +380,7 @@ class Connection:
                         self.warn(f"Waiting to {what}", f"{gateway.address} has not responded for {WARN_AFTER:g} s")
                     continue
                 response: Response = first.result()
+                gateway.note_response()
                 self.hedging.note_latency(time.monotonic() - copies[first])
                 if first is not next(iter(copies)):
                     self.hedging.activate()

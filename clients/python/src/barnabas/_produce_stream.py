@@ -148,6 +148,7 @@ class ProduceStream:
             compression=self._compression,
         )
         for response in self._call:
+            self.gateway.note_response()
             if self._is_ready:
                 self.responses.append(response)
                 self._monitor.notify()

@@ -73,6 +73,10 @@ def check(part: _HasError) -> None:
         raise from_proto(part.error)
 
 
+def is_from_gateway(failure: grpc.RpcError) -> bool:
+    return any(key == "barnabas-error-code" for key, _ in failure.trailing_metadata() or ())
+
+
 def from_status(failure: grpc.RpcError, address: str, *, tls: bool, stream: bool) -> BarnabasError:
     status, details = failure.code(), failure.details() or ""
     trailers = dict(iter(failure.trailing_metadata() or ()))  # type: ignore[arg-type, var-annotated]

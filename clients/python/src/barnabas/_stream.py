@@ -142,6 +142,7 @@ class Stream(Generic[Response]):
             if self._has_heartbeats:
                 self._connection.hedging.note_latency(time.monotonic() - self._started)
             for message in self._call:
+                self._gateway.note_response()
                 self._inbox.put(message)
                 self._read_ahead.acquire()
             self._inbox.put(Ended())
