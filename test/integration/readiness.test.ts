@@ -1,5 +1,7 @@
 /** The readiness of each role through a broker restart and a quorum loss. */
 import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
@@ -110,4 +112,44 @@ test('an observer is not ready while the quorum needs its vote, and a scale-up d
   await admin.addVoter({ id: 2 });
   await reports(replacement, '"ready"');
   await reports(await controller(3), '"ready"');
+}, 120_000);
+
+test('nodes that are cut off together do not keep each other ready', async () => {
+  const ports = await reservePorts(6);
+  const start = async (roles: readonly ('controller' | 'broker' | 'gateway')[], id: number) => {
+    const config = {
+      'node.id': id,
+      'cluster.id': 'Q2FzZXNDYXNlc0Nhc2VzMw',
+      'controller.quorum.voters': [0, 1, 2].map((voter) => `${voter}@127.0.0.1:${ports[voter]}`).join(),
+      'controller.listeners': `CONTROLLER://127.0.0.1:${ports[id]}`,
+      listeners: `CLIENT://127.0.0.1:${ports[id + 3]}`,
+      'gateway.listeners': 'CLIENT://127.0.0.1:0',
+      'http.port': 0,
+      'broker.http.port': 0,
+      'broker.heartbeat.interval.ms': 200,
+    };
+    const dataDir = path.join(directory, `machine-${id}-${roles.length}`);
+    const node = await startNode({ roles, dataDir, config, logger: silentLogger });
+    nodes.push(node);
+    return node;
+  };
+  const [gateway, near, ...far] = await Promise.all([
+    start(['gateway'], 0),
+    start(['controller', 'broker'], 0),
+    start(['controller', 'broker'], 1),
+    start(['controller', 'broker'], 2),
+  ]);
+  for (const node of [gateway, near, ...far]) await reports(node, '"ready"');
+
+  // The other two machines accept connections and never respond.
+  await Promise.all(far.map((node) => node.stop(0)));
+  const sockets: Socket[] = [];
+  const hold = (socket: Socket) => sockets.push(socket.on('error', () => {}));
+  const servers = [1, 2, 4, 5].map((index) => createServer(hold).listen(ports[index], '127.0.0.1'));
+  try {
+    for (const node of [near, gateway]) await reports(node, 'no controller quorum is reachable, and only 1 of');
+  } finally {
+    for (const server of servers) server.close();
+    for (const socket of sockets) socket.destroy();
+  }
 }, 120_000);
