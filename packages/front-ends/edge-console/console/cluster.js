@@ -68,7 +68,7 @@ export async function overviewPage(_, { me, signal, reload }) {
           [
             ['ID', ({ id }) => String(id), 'number'],
             ['Address', ({ address }) => address, 'data line'],
-            ['Role', ({ id, votes }) => (id === leaderId ? badge('good', 'leader') : votes ? 'voter' : 'observer')],
+            ['Role', (controller) => roleOf(controller, leaderId)],
             ['Lag (entries)', ({ lag }) => count(lag), 'number'],
           ],
           [...voters.map((voter) => ({ ...voter, votes: true })), ...observers],
@@ -203,4 +203,13 @@ export async function brokerPage([id], { me, signal, reload }) {
     heading(isAll ? 'Cluster-wide broker configuration' : `Broker ${id}`, { within: link('Cluster', '') }),
     configTable(entries, may(me, 'alter-configs') && save),
   ];
+}
+
+/** The leader hears from a running controller several times a second. */
+const UNREACHABLE_AFTER_MS = 3_000;
+
+function roleOf({ id, votes, lastContactMs }, leaderId) {
+  if (id === leaderId) return badge('good', 'leader');
+  if (!votes) return 'observer';
+  return lastContactMs < 0 || lastContactMs > UNREACHABLE_AFTER_MS ? badge('bad', 'unreachable voter') : 'voter';
 }
