@@ -30,7 +30,12 @@ test('each message that a runbook quotes exists in the source, outside comments'
 });
 
 test('each health check is listed with its alert, and that alert exists', () => {
-  const checks = [...read('packages/libraries/client/src/health/diagnose.ts').matchAll(/check: '([^']+)'/g)];
+  const checks = [
+    ...['diagnose', 'fault-tolerance']
+      .map((name) => read(`packages/libraries/client/src/health/${name}.ts`))
+      .join()
+      .matchAll(/check: '([^']+)'/g),
+  ];
   expect(checks.length).toBeGreaterThan(10);
   expect(checks.map(([, check = '']) => check).filter((check) => !(check in ALERT_BY_CHECK))).toEqual([]);
   const rules = read('k8s/chart/monitoring/alerts.yaml');

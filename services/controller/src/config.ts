@@ -48,7 +48,11 @@ export const controllerConfig = defineConfig(
     }),
     'barnabas.machine': key(string({ minLength: 1 }), {
       default: null,
-      doc: 'The machine that this controller runs on. It has no effect on a controller. Default: the host name.',
+      doc: 'The machine that this controller runs on. Health checks report voters that share one. Default: the host name.',
+    }),
+    'broker.rack': key(string({ minLength: 1 }), {
+      default: null,
+      doc: 'The rack or zone of this controller, for health checks. Default: that of a broker on the same machine.',
     }),
     'metadata.log.dir': key(string({ minLength: 1 }), { required: true, doc: 'The directory of the metadata log.' }),
     'metadata.log.max.record.bytes.between.snapshots': key(integer({ min: 1024 }), {

@@ -117,6 +117,7 @@ class ControllerRole implements Role {
       dnsCacheMs: options.dnsCacheMs,
       settings: { ...settingsOf(config), policies: options.policies ?? this.#policies },
       firstUsers: options.firstUsers,
+      location: { machine: config['barnabas.machine'] ?? undefined, rack: config['broker.rack'] ?? undefined },
       brokers: options.brokers ?? { connector: options.connector },
       environment,
       onFault: (fault) => this.#fault.reject(fault),

@@ -4659,6 +4659,10 @@ type NodeVersion struct {
 	HungDisks *HungDisks `protobuf:"bytes,5,opt,name=hung_disks,json=hungDisks,proto3,oneof" json:"hung_disks,omitempty"`
 	// The failing audit logs that nodes have reported to this one, the active controller. Absent if there are none.
 	AuditFailures *AuditFailures `protobuf:"bytes,15,opt,name=audit_failures,json=auditFailures,proto3,oneof" json:"audit_failures,omitempty"`
+	// A controller's barnabas.machine. Absent for other roles, and if the controller is down or does not report it.
+	Machine *string `protobuf:"bytes,16,opt,name=machine,proto3,oneof" json:"machine,omitempty"`
+	// A controller's broker.rack. Absent like `machine`, and if it is not set.
+	Rack          *string `protobuf:"bytes,17,opt,name=rack,proto3,oneof" json:"rack,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4733,6 +4737,20 @@ func (x *NodeVersion) GetAuditFailures() *AuditFailures {
 		return x.AuditFailures
 	}
 	return nil
+}
+
+func (x *NodeVersion) GetMachine() string {
+	if x != nil && x.Machine != nil {
+		return *x.Machine
+	}
+	return ""
+}
+
+func (x *NodeVersion) GetRack() string {
+	if x != nil && x.Rack != nil {
+		return *x.Rack
+	}
+	return ""
 }
 
 // The nodes whose audit log is failing.
@@ -8467,7 +8485,7 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"_unchanged\"\x16\n" +
 	"\x14DescribeNodesRequest\"G\n" +
 	"\x15DescribeNodesResponse\x12.\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x18.barnabas.v1.NodeVersionR\x05nodes\"\xa2\x02\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x18.barnabas.v1.NodeVersionR\x05nodes\"\xef\x02\n" +
 	"\vNodeVersion\x12)\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x15.barnabas.v1.NodeRoleR\x04role\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x05R\x02id\x12\x18\n" +
@@ -8475,9 +8493,14 @@ const file_barnabas_v1_admin_service_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\tR\aversion\x12:\n" +
 	"\n" +
 	"hung_disks\x18\x05 \x01(\v2\x16.barnabas.v1.HungDisksH\x00R\thungDisks\x88\x01\x01\x12F\n" +
-	"\x0eaudit_failures\x18\x0f \x01(\v2\x1a.barnabas.v1.AuditFailuresH\x01R\rauditFailures\x88\x01\x01B\r\n" +
+	"\x0eaudit_failures\x18\x0f \x01(\v2\x1a.barnabas.v1.AuditFailuresH\x01R\rauditFailures\x88\x01\x01\x12\x1d\n" +
+	"\amachine\x18\x10 \x01(\tH\x02R\amachine\x88\x01\x01\x12\x17\n" +
+	"\x04rack\x18\x11 \x01(\tH\x03R\x04rack\x88\x01\x01B\r\n" +
 	"\v_hung_disksB\x11\n" +
-	"\x0f_audit_failures\"F\n" +
+	"\x0f_audit_failuresB\n" +
+	"\n" +
+	"\b_machineB\a\n" +
+	"\x05_rack\"F\n" +
 	"\rAuditFailures\x125\n" +
 	"\bfailures\x18\x01 \x03(\v2\x19.barnabas.v1.AuditFailureR\bfailures\":\n" +
 	"\fAuditFailure\x12\x12\n" +

@@ -250,8 +250,10 @@ type TopicSummary struct {
 	OnOneMachine []int32 `protobuf:"varint,7,rep,packed,name=on_one_machine,json=onOneMachine,proto3" json:"on_one_machine,omitempty"`
 	// Number of partitions whose leader is not the preferred one.
 	NotPreferredCount int32 `protobuf:"varint,8,opt,name=not_preferred_count,json=notPreferredCount,proto3" json:"not_preferred_count,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The placement of the partitions; absent unless the request has `replica_sets`.
+	ReplicaSets   *ReplicaSets `protobuf:"bytes,9,opt,name=replica_sets,json=replicaSets,proto3,oneof" json:"replica_sets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopicSummary) Reset() {
@@ -340,6 +342,114 @@ func (x *TopicSummary) GetNotPreferredCount() int32 {
 	return 0
 }
 
+func (x *TopicSummary) GetReplicaSets() *ReplicaSets {
+	if x != nil {
+		return x.ReplicaSets
+	}
+	return nil
+}
+
+// Wraps a list so that it can be absent.
+type ReplicaSets struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One entry for each distinct set of brokers.
+	Sets          []*ReplicaSet `protobuf:"bytes,1,rep,name=sets,proto3" json:"sets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaSets) Reset() {
+	*x = ReplicaSets{}
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaSets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaSets) ProtoMessage() {}
+
+func (x *ReplicaSets) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaSets.ProtoReflect.Descriptor instead.
+func (*ReplicaSets) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReplicaSets) GetSets() []*ReplicaSet {
+	if x != nil {
+		return x.Sets
+	}
+	return nil
+}
+
+// The partitions of a topic that have their replicas on the same brokers.
+type ReplicaSet struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The broker ids in ascending order, without those that reassignments are adding.
+	Brokers []int32 `protobuf:"varint,1,rep,packed,name=brokers,proto3" json:"brokers,omitempty"`
+	// The partition numbers.
+	Partitions    []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaSet) Reset() {
+	*x = ReplicaSet{}
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaSet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaSet) ProtoMessage() {}
+
+func (x *ReplicaSet) ProtoReflect() protoreflect.Message {
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaSet.ProtoReflect.Descriptor instead.
+func (*ReplicaSet) Descriptor() ([]byte, []int) {
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ReplicaSet) GetBrokers() []int32 {
+	if x != nil {
+		return x.Brokers
+	}
+	return nil
+}
+
+func (x *ReplicaSet) GetPartitions() []int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
 // An addition of partitions to a topic, which moves keys to other partitions.
 type PartitionGrowth struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -353,7 +463,7 @@ type PartitionGrowth struct {
 
 func (x *PartitionGrowth) Reset() {
 	*x = PartitionGrowth{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -365,7 +475,7 @@ func (x *PartitionGrowth) String() string {
 func (*PartitionGrowth) ProtoMessage() {}
 
 func (x *PartitionGrowth) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[3]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -378,7 +488,7 @@ func (x *PartitionGrowth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionGrowth.ProtoReflect.Descriptor instead.
 func (*PartitionGrowth) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{3}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PartitionGrowth) GetPreviousCount() int32 {
@@ -429,7 +539,7 @@ type Partition struct {
 
 func (x *Partition) Reset() {
 	*x = Partition{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +551,7 @@ func (x *Partition) String() string {
 func (*Partition) ProtoMessage() {}
 
 func (x *Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[4]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +564,7 @@ func (x *Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Partition.ProtoReflect.Descriptor instead.
 func (*Partition) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{4}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Partition) GetPartition() int32 {
@@ -555,7 +665,7 @@ type PartitionLineage struct {
 
 func (x *PartitionLineage) Reset() {
 	*x = PartitionLineage{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +677,7 @@ func (x *PartitionLineage) String() string {
 func (*PartitionLineage) ProtoMessage() {}
 
 func (x *PartitionLineage) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[5]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +690,7 @@ func (x *PartitionLineage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionLineage.ProtoReflect.Descriptor instead.
 func (*PartitionLineage) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{5}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PartitionLineage) GetVersion() int32 {
@@ -636,7 +746,7 @@ type AncestorLog struct {
 
 func (x *AncestorLog) Reset() {
 	*x = AncestorLog{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +758,7 @@ func (x *AncestorLog) String() string {
 func (*AncestorLog) ProtoMessage() {}
 
 func (x *AncestorLog) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[6]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +771,7 @@ func (x *AncestorLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AncestorLog.ProtoReflect.Descriptor instead.
 func (*AncestorLog) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{6}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AncestorLog) GetTopicId() string {
@@ -707,7 +817,7 @@ type LostReplica struct {
 
 func (x *LostReplica) Reset() {
 	*x = LostReplica{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +829,7 @@ func (x *LostReplica) String() string {
 func (*LostReplica) ProtoMessage() {}
 
 func (x *LostReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[7]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +842,7 @@ func (x *LostReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostReplica.ProtoReflect.Descriptor instead.
 func (*LostReplica) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{7}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LostReplica) GetBrokerId() int32 {
@@ -772,14 +882,16 @@ type GetMetadataRequest struct {
 	// The `next_page_token` of the previous page. Absent for the first page.
 	PageToken *string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3,oneof" json:"page_token,omitempty"`
 	// Describe each topic by its `summary` instead of its `partitions`. Earlier releases ignore it.
-	Summaries     *bool `protobuf:"varint,6,opt,name=summaries,proto3,oneof" json:"summaries,omitempty"`
+	Summaries *bool `protobuf:"varint,6,opt,name=summaries,proto3,oneof" json:"summaries,omitempty"`
+	// With `summaries`, also return each topic's replica sets. Absent means false. Earlier releases ignore it.
+	ReplicaSets   *bool `protobuf:"varint,7,opt,name=replica_sets,json=replicaSets,proto3,oneof" json:"replica_sets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetMetadataRequest) Reset() {
 	*x = GetMetadataRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -791,7 +903,7 @@ func (x *GetMetadataRequest) String() string {
 func (*GetMetadataRequest) ProtoMessage() {}
 
 func (x *GetMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[8]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -804,7 +916,7 @@ func (x *GetMetadataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetadataRequest.ProtoReflect.Descriptor instead.
 func (*GetMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{8}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetMetadataRequest) GetTopics() []string {
@@ -849,6 +961,13 @@ func (x *GetMetadataRequest) GetSummaries() bool {
 	return false
 }
 
+func (x *GetMetadataRequest) GetReplicaSets() bool {
+	if x != nil && x.ReplicaSets != nil {
+		return *x.ReplicaSets
+	}
+	return false
+}
+
 // The brokers and the requested topics.
 type GetMetadataResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -875,7 +994,7 @@ type GetMetadataResponse struct {
 
 func (x *GetMetadataResponse) Reset() {
 	*x = GetMetadataResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +1006,7 @@ func (x *GetMetadataResponse) String() string {
 func (*GetMetadataResponse) ProtoMessage() {}
 
 func (x *GetMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[9]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +1019,7 @@ func (x *GetMetadataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMetadataResponse.ProtoReflect.Descriptor instead.
 func (*GetMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{9}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetMetadataResponse) GetClusterId() string {
@@ -970,7 +1089,7 @@ type BrokerShares struct {
 
 func (x *BrokerShares) Reset() {
 	*x = BrokerShares{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1101,7 @@ func (x *BrokerShares) String() string {
 func (*BrokerShares) ProtoMessage() {}
 
 func (x *BrokerShares) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[10]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1114,7 @@ func (x *BrokerShares) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerShares.ProtoReflect.Descriptor instead.
 func (*BrokerShares) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{10}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BrokerShares) GetBrokers() []*BrokerShare {
@@ -1022,7 +1141,7 @@ type BrokerShare struct {
 
 func (x *BrokerShare) Reset() {
 	*x = BrokerShare{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1034,7 +1153,7 @@ func (x *BrokerShare) String() string {
 func (*BrokerShare) ProtoMessage() {}
 
 func (x *BrokerShare) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[11]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1047,7 +1166,7 @@ func (x *BrokerShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BrokerShare.ProtoReflect.Descriptor instead.
 func (*BrokerShare) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{11}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BrokerShare) GetBrokerId() int32 {
@@ -1089,7 +1208,7 @@ type WatchMetadataRequest struct {
 
 func (x *WatchMetadataRequest) Reset() {
 	*x = WatchMetadataRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1220,7 @@ func (x *WatchMetadataRequest) String() string {
 func (*WatchMetadataRequest) ProtoMessage() {}
 
 func (x *WatchMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[12]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1233,7 @@ func (x *WatchMetadataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchMetadataRequest.ProtoReflect.Descriptor instead.
 func (*WatchMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{12}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WatchMetadataRequest) GetTopics() []string {
@@ -1154,7 +1273,7 @@ type WatchMetadataResponse struct {
 
 func (x *WatchMetadataResponse) Reset() {
 	*x = WatchMetadataResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1285,7 @@ func (x *WatchMetadataResponse) String() string {
 func (*WatchMetadataResponse) ProtoMessage() {}
 
 func (x *WatchMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[13]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1298,7 @@ func (x *WatchMetadataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchMetadataResponse.ProtoReflect.Descriptor instead.
 func (*WatchMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{13}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WatchMetadataResponse) GetFull() bool {
@@ -1254,7 +1373,7 @@ type DescribeClusterRequest struct {
 
 func (x *DescribeClusterRequest) Reset() {
 	*x = DescribeClusterRequest{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1266,7 +1385,7 @@ func (x *DescribeClusterRequest) String() string {
 func (*DescribeClusterRequest) ProtoMessage() {}
 
 func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[14]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1279,7 +1398,7 @@ func (x *DescribeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterRequest.ProtoReflect.Descriptor instead.
 func (*DescribeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{14}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{16}
 }
 
 // The cluster.
@@ -1303,7 +1422,7 @@ type DescribeClusterResponse struct {
 
 func (x *DescribeClusterResponse) Reset() {
 	*x = DescribeClusterResponse{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1434,7 @@ func (x *DescribeClusterResponse) String() string {
 func (*DescribeClusterResponse) ProtoMessage() {}
 
 func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[15]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1447,7 @@ func (x *DescribeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeClusterResponse.ProtoReflect.Descriptor instead.
 func (*DescribeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{15}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeClusterResponse) GetClusterId() string {
@@ -1384,7 +1503,7 @@ type MetadataHistory struct {
 
 func (x *MetadataHistory) Reset() {
 	*x = MetadataHistory{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1396,7 +1515,7 @@ func (x *MetadataHistory) String() string {
 func (*MetadataHistory) ProtoMessage() {}
 
 func (x *MetadataHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[16]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1409,7 +1528,7 @@ func (x *MetadataHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataHistory.ProtoReflect.Descriptor instead.
 func (*MetadataHistory) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{16}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MetadataHistory) GetBranches() []*HistoryBranch {
@@ -1432,7 +1551,7 @@ type HistoryBranch struct {
 
 func (x *HistoryBranch) Reset() {
 	*x = HistoryBranch{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1563,7 @@ func (x *HistoryBranch) String() string {
 func (*HistoryBranch) ProtoMessage() {}
 
 func (x *HistoryBranch) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[17]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1576,7 @@ func (x *HistoryBranch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryBranch.ProtoReflect.Descriptor instead.
 func (*HistoryBranch) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{17}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *HistoryBranch) GetId() string {
@@ -1489,7 +1608,7 @@ type ControllerNode struct {
 
 func (x *ControllerNode) Reset() {
 	*x = ControllerNode{}
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1620,7 @@ func (x *ControllerNode) String() string {
 func (*ControllerNode) ProtoMessage() {}
 
 func (x *ControllerNode) ProtoReflect() protoreflect.Message {
-	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[18]
+	mi := &file_barnabas_v1_metadata_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1633,7 @@ func (x *ControllerNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerNode.ProtoReflect.Descriptor instead.
 func (*ControllerNode) Descriptor() ([]byte, []int) {
-	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{18}
+	return file_barnabas_v1_metadata_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ControllerNode) GetId() int32 {
@@ -1567,7 +1686,7 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\asummary\x18\a \x01(\v2\x19.barnabas.v1.TopicSummaryH\x01R\asummary\x88\x01\x01B\x0e\n" +
 	"\f_last_growthB\n" +
 	"\n" +
-	"\b_summary\"\xda\x02\n" +
+	"\b_summary\"\xad\x03\n" +
 	"\fTopicSummary\x12'\n" +
 	"\x0fpartition_count\x18\x01 \x01(\x05R\x0epartitionCount\x12-\n" +
 	"\x12replication_factor\x18\x02 \x01(\x05R\x11replicationFactor\x124\n" +
@@ -1578,7 +1697,17 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\x10under_replicated\x18\x05 \x03(\x05R\x0funderReplicated\x12\x1b\n" +
 	"\tisr_sizes\x18\x06 \x03(\x05R\bisrSizes\x12$\n" +
 	"\x0eon_one_machine\x18\a \x03(\x05R\fonOneMachine\x12.\n" +
-	"\x13not_preferred_count\x18\b \x01(\x05R\x11notPreferredCount\"Q\n" +
+	"\x13not_preferred_count\x18\b \x01(\x05R\x11notPreferredCount\x12@\n" +
+	"\freplica_sets\x18\t \x01(\v2\x18.barnabas.v1.ReplicaSetsH\x00R\vreplicaSets\x88\x01\x01B\x0f\n" +
+	"\r_replica_sets\":\n" +
+	"\vReplicaSets\x12+\n" +
+	"\x04sets\x18\x01 \x03(\v2\x17.barnabas.v1.ReplicaSetR\x04sets\"F\n" +
+	"\n" +
+	"ReplicaSet\x12\x18\n" +
+	"\abrokers\x18\x01 \x03(\x05R\abrokers\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x03(\x05R\n" +
+	"partitions\"Q\n" +
 	"\x0fPartitionGrowth\x12%\n" +
 	"\x0eprevious_count\x18\x01 \x01(\x05R\rpreviousCount\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"\xd4\x03\n" +
@@ -1617,7 +1746,7 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12\x1f\n" +
 	"\vfrom_offset\x18\x02 \x01(\x03R\n" +
 	"fromOffset\x12\x1b\n" +
-	"\tto_offset\x18\x03 \x01(\x03R\btoOffset\"\x9e\x02\n" +
+	"\tto_offset\x18\x03 \x01(\x03R\btoOffset\"\xd7\x02\n" +
 	"\x12GetMetadataRequest\x12\x16\n" +
 	"\x06topics\x18\x01 \x03(\tR\x06topics\x129\n" +
 	"\x19allow_auto_topic_creation\x18\x02 \x01(\bR\x16allowAutoTopicCreation\x12!\n" +
@@ -1625,12 +1754,14 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\tpage_size\x18\x04 \x01(\x05H\x00R\bpageSize\x88\x01\x01\x12\"\n" +
 	"\n" +
 	"page_token\x18\x05 \x01(\tH\x01R\tpageToken\x88\x01\x01\x12!\n" +
-	"\tsummaries\x18\x06 \x01(\bH\x02R\tsummaries\x88\x01\x01B\f\n" +
+	"\tsummaries\x18\x06 \x01(\bH\x02R\tsummaries\x88\x01\x01\x12&\n" +
+	"\freplica_sets\x18\a \x01(\bH\x03R\vreplicaSets\x88\x01\x01B\f\n" +
 	"\n" +
 	"_page_sizeB\r\n" +
 	"\v_page_tokenB\f\n" +
 	"\n" +
-	"_summaries\"\x9f\x03\n" +
+	"_summariesB\x0f\n" +
+	"\r_replica_sets\"\x9f\x03\n" +
 	"\x13GetMetadataResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12#\n" +
@@ -1705,58 +1836,62 @@ func file_barnabas_v1_metadata_service_proto_rawDescGZIP() []byte {
 	return file_barnabas_v1_metadata_service_proto_rawDescData
 }
 
-var file_barnabas_v1_metadata_service_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_barnabas_v1_metadata_service_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_barnabas_v1_metadata_service_proto_goTypes = []any{
 	(*Broker)(nil),                  // 0: barnabas.v1.Broker
 	(*Topic)(nil),                   // 1: barnabas.v1.Topic
 	(*TopicSummary)(nil),            // 2: barnabas.v1.TopicSummary
-	(*PartitionGrowth)(nil),         // 3: barnabas.v1.PartitionGrowth
-	(*Partition)(nil),               // 4: barnabas.v1.Partition
-	(*PartitionLineage)(nil),        // 5: barnabas.v1.PartitionLineage
-	(*AncestorLog)(nil),             // 6: barnabas.v1.AncestorLog
-	(*LostReplica)(nil),             // 7: barnabas.v1.LostReplica
-	(*GetMetadataRequest)(nil),      // 8: barnabas.v1.GetMetadataRequest
-	(*GetMetadataResponse)(nil),     // 9: barnabas.v1.GetMetadataResponse
-	(*BrokerShares)(nil),            // 10: barnabas.v1.BrokerShares
-	(*BrokerShare)(nil),             // 11: barnabas.v1.BrokerShare
-	(*WatchMetadataRequest)(nil),    // 12: barnabas.v1.WatchMetadataRequest
-	(*WatchMetadataResponse)(nil),   // 13: barnabas.v1.WatchMetadataResponse
-	(*DescribeClusterRequest)(nil),  // 14: barnabas.v1.DescribeClusterRequest
-	(*DescribeClusterResponse)(nil), // 15: barnabas.v1.DescribeClusterResponse
-	(*MetadataHistory)(nil),         // 16: barnabas.v1.MetadataHistory
-	(*HistoryBranch)(nil),           // 17: barnabas.v1.HistoryBranch
-	(*ControllerNode)(nil),          // 18: barnabas.v1.ControllerNode
-	(*Error)(nil),                   // 19: barnabas.v1.Error
+	(*ReplicaSets)(nil),             // 3: barnabas.v1.ReplicaSets
+	(*ReplicaSet)(nil),              // 4: barnabas.v1.ReplicaSet
+	(*PartitionGrowth)(nil),         // 5: barnabas.v1.PartitionGrowth
+	(*Partition)(nil),               // 6: barnabas.v1.Partition
+	(*PartitionLineage)(nil),        // 7: barnabas.v1.PartitionLineage
+	(*AncestorLog)(nil),             // 8: barnabas.v1.AncestorLog
+	(*LostReplica)(nil),             // 9: barnabas.v1.LostReplica
+	(*GetMetadataRequest)(nil),      // 10: barnabas.v1.GetMetadataRequest
+	(*GetMetadataResponse)(nil),     // 11: barnabas.v1.GetMetadataResponse
+	(*BrokerShares)(nil),            // 12: barnabas.v1.BrokerShares
+	(*BrokerShare)(nil),             // 13: barnabas.v1.BrokerShare
+	(*WatchMetadataRequest)(nil),    // 14: barnabas.v1.WatchMetadataRequest
+	(*WatchMetadataResponse)(nil),   // 15: barnabas.v1.WatchMetadataResponse
+	(*DescribeClusterRequest)(nil),  // 16: barnabas.v1.DescribeClusterRequest
+	(*DescribeClusterResponse)(nil), // 17: barnabas.v1.DescribeClusterResponse
+	(*MetadataHistory)(nil),         // 18: barnabas.v1.MetadataHistory
+	(*HistoryBranch)(nil),           // 19: barnabas.v1.HistoryBranch
+	(*ControllerNode)(nil),          // 20: barnabas.v1.ControllerNode
+	(*Error)(nil),                   // 21: barnabas.v1.Error
 }
 var file_barnabas_v1_metadata_service_proto_depIdxs = []int32{
-	4,  // 0: barnabas.v1.Topic.partitions:type_name -> barnabas.v1.Partition
-	19, // 1: barnabas.v1.Topic.error:type_name -> barnabas.v1.Error
-	3,  // 2: barnabas.v1.Topic.last_growth:type_name -> barnabas.v1.PartitionGrowth
+	6,  // 0: barnabas.v1.Topic.partitions:type_name -> barnabas.v1.Partition
+	21, // 1: barnabas.v1.Topic.error:type_name -> barnabas.v1.Error
+	5,  // 2: barnabas.v1.Topic.last_growth:type_name -> barnabas.v1.PartitionGrowth
 	2,  // 3: barnabas.v1.Topic.summary:type_name -> barnabas.v1.TopicSummary
-	7,  // 4: barnabas.v1.Partition.lost_replicas:type_name -> barnabas.v1.LostReplica
-	5,  // 5: barnabas.v1.Partition.lineage:type_name -> barnabas.v1.PartitionLineage
-	6,  // 6: barnabas.v1.PartitionLineage.ancestors:type_name -> barnabas.v1.AncestorLog
-	0,  // 7: barnabas.v1.GetMetadataResponse.brokers:type_name -> barnabas.v1.Broker
-	1,  // 8: barnabas.v1.GetMetadataResponse.topics:type_name -> barnabas.v1.Topic
-	10, // 9: barnabas.v1.GetMetadataResponse.broker_shares:type_name -> barnabas.v1.BrokerShares
-	11, // 10: barnabas.v1.BrokerShares.brokers:type_name -> barnabas.v1.BrokerShare
-	0,  // 11: barnabas.v1.WatchMetadataResponse.brokers:type_name -> barnabas.v1.Broker
-	1,  // 12: barnabas.v1.WatchMetadataResponse.topics:type_name -> barnabas.v1.Topic
-	0,  // 13: barnabas.v1.DescribeClusterResponse.brokers:type_name -> barnabas.v1.Broker
-	18, // 14: barnabas.v1.DescribeClusterResponse.controllers:type_name -> barnabas.v1.ControllerNode
-	16, // 15: barnabas.v1.DescribeClusterResponse.history:type_name -> barnabas.v1.MetadataHistory
-	17, // 16: barnabas.v1.MetadataHistory.branches:type_name -> barnabas.v1.HistoryBranch
-	8,  // 17: barnabas.v1.MetadataService.GetMetadata:input_type -> barnabas.v1.GetMetadataRequest
-	12, // 18: barnabas.v1.MetadataService.WatchMetadata:input_type -> barnabas.v1.WatchMetadataRequest
-	14, // 19: barnabas.v1.MetadataService.DescribeCluster:input_type -> barnabas.v1.DescribeClusterRequest
-	9,  // 20: barnabas.v1.MetadataService.GetMetadata:output_type -> barnabas.v1.GetMetadataResponse
-	13, // 21: barnabas.v1.MetadataService.WatchMetadata:output_type -> barnabas.v1.WatchMetadataResponse
-	15, // 22: barnabas.v1.MetadataService.DescribeCluster:output_type -> barnabas.v1.DescribeClusterResponse
-	20, // [20:23] is the sub-list for method output_type
-	17, // [17:20] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	3,  // 4: barnabas.v1.TopicSummary.replica_sets:type_name -> barnabas.v1.ReplicaSets
+	4,  // 5: barnabas.v1.ReplicaSets.sets:type_name -> barnabas.v1.ReplicaSet
+	9,  // 6: barnabas.v1.Partition.lost_replicas:type_name -> barnabas.v1.LostReplica
+	7,  // 7: barnabas.v1.Partition.lineage:type_name -> barnabas.v1.PartitionLineage
+	8,  // 8: barnabas.v1.PartitionLineage.ancestors:type_name -> barnabas.v1.AncestorLog
+	0,  // 9: barnabas.v1.GetMetadataResponse.brokers:type_name -> barnabas.v1.Broker
+	1,  // 10: barnabas.v1.GetMetadataResponse.topics:type_name -> barnabas.v1.Topic
+	12, // 11: barnabas.v1.GetMetadataResponse.broker_shares:type_name -> barnabas.v1.BrokerShares
+	13, // 12: barnabas.v1.BrokerShares.brokers:type_name -> barnabas.v1.BrokerShare
+	0,  // 13: barnabas.v1.WatchMetadataResponse.brokers:type_name -> barnabas.v1.Broker
+	1,  // 14: barnabas.v1.WatchMetadataResponse.topics:type_name -> barnabas.v1.Topic
+	0,  // 15: barnabas.v1.DescribeClusterResponse.brokers:type_name -> barnabas.v1.Broker
+	20, // 16: barnabas.v1.DescribeClusterResponse.controllers:type_name -> barnabas.v1.ControllerNode
+	18, // 17: barnabas.v1.DescribeClusterResponse.history:type_name -> barnabas.v1.MetadataHistory
+	19, // 18: barnabas.v1.MetadataHistory.branches:type_name -> barnabas.v1.HistoryBranch
+	10, // 19: barnabas.v1.MetadataService.GetMetadata:input_type -> barnabas.v1.GetMetadataRequest
+	14, // 20: barnabas.v1.MetadataService.WatchMetadata:input_type -> barnabas.v1.WatchMetadataRequest
+	16, // 21: barnabas.v1.MetadataService.DescribeCluster:input_type -> barnabas.v1.DescribeClusterRequest
+	11, // 22: barnabas.v1.MetadataService.GetMetadata:output_type -> barnabas.v1.GetMetadataResponse
+	15, // 23: barnabas.v1.MetadataService.WatchMetadata:output_type -> barnabas.v1.WatchMetadataResponse
+	17, // 24: barnabas.v1.MetadataService.DescribeCluster:output_type -> barnabas.v1.DescribeClusterResponse
+	22, // [22:25] is the sub-list for method output_type
+	19, // [19:22] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_barnabas_v1_metadata_service_proto_init() }
@@ -1767,20 +1902,21 @@ func file_barnabas_v1_metadata_service_proto_init() {
 	file_barnabas_v1_error_proto_init()
 	file_barnabas_v1_metadata_service_proto_msgTypes[0].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[1].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[4].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[2].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[6].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[7].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[8].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[9].OneofWrappers = []any{}
-	file_barnabas_v1_metadata_service_proto_msgTypes[13].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[10].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[11].OneofWrappers = []any{}
 	file_barnabas_v1_metadata_service_proto_msgTypes[15].OneofWrappers = []any{}
+	file_barnabas_v1_metadata_service_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_barnabas_v1_metadata_service_proto_rawDesc), len(file_barnabas_v1_metadata_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,6 +19,13 @@ export interface PartitionSummary {
   isrSizes: number[];
   onOneMachine: number[];
   notPreferredCount: number;
+  replicaSets?: { sets: ReplicaSet[] } | undefined;
+}
+
+/** See ReplicaSet in metadata_service.proto. */
+interface ReplicaSet {
+  brokers: number[];
+  partitions: number[];
 }
 
 /** See BrokerShare in metadata_service.proto. */
@@ -34,7 +41,10 @@ export class TopicSummarizer {
   readonly #machines = new Map<number, string>();
   readonly #hasSeveralMachines: boolean;
 
-  constructor(brokers: readonly Parameters<typeof machineOf>[0][]) {
+  constructor(
+    brokers: readonly Parameters<typeof machineOf>[0][],
+    private readonly options: { readonly replicaSets?: boolean | undefined } = {},
+  ) {
     for (const broker of brokers) {
       this.#shares.set(broker.id, { brokerId: broker.id, leaders: 0, replicas: 0, outOfSync: 0 });
       this.#machines.set(broker.id, machineOf(broker));
@@ -72,6 +82,7 @@ export class TopicSummarizer {
       if (this.#isOnOneMachine(replicas)) summary.onOneMachine.push(number);
       this.#count(partition);
     });
+    if (this.options.replicaSets === true) summary.replicaSets = { sets: replicaSetsOf(partitions) };
     return summary;
   }
 
@@ -90,4 +101,16 @@ export class TopicSummarizer {
     const machine = this.#machines.get(replicas[0] as number);
     return machine !== undefined && replicas.every((id) => this.#machines.get(id) === machine);
   }
+}
+
+function replicaSetsOf(partitions: readonly PartitionState[]): ReplicaSet[] {
+  const sets = new Map<string, ReplicaSet>();
+  partitions.forEach(({ replicas, addingReplicas }, number) => {
+    const brokers = replicas.filter((id) => !addingReplicas.includes(id)).sort((a, b) => a - b);
+    const key = brokers.join();
+    const set = sets.get(key);
+    if (set === undefined) sets.set(key, { brokers, partitions: [number] });
+    else set.partitions.push(number);
+  });
+  return [...sets.values()];
 }

@@ -52,6 +52,9 @@ import type { BrokerRoute } from '../tasks/unclean-elections.js';
 import { URGENT, WriteQueue } from './write-queue.js';
 import type { SubmitOptions } from './write-queue.js';
 
+/** barnabas.machine and broker.rack. */
+type ControllerLocation = Pick<internal.NodeVersions, 'machine' | 'rack'>;
+
 export interface ControllerRuntimeOptions {
   readonly settings: ControllerSettings;
   /** The initial users of a new cluster, created if this controller is its first leader. */
@@ -61,6 +64,7 @@ export interface ControllerRuntimeOptions {
   readonly brokers?: BrokerRoute;
   /** barnabas.dns.cache.ms. */
   readonly dnsCacheMs?: number | undefined;
+  readonly location?: ControllerLocation;
   readonly onFault: (fault: Error) => void;
 }
 
@@ -176,6 +180,10 @@ export class ControllerRuntime implements StateMachine {
     this.#raft = raft;
     this.#clusterId = clusterId;
     this.#endpoint = endpoint;
+  }
+
+  get location(): ControllerLocation {
+    return this.options.location ?? {};
   }
 
   /** Resolves when this controller is active for the first time and its cluster has its id. */

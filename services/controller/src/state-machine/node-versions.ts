@@ -12,9 +12,13 @@ import type { ControllerRuntime } from './controller-runtime.js';
 /** The response comes from memory, so a controller that takes longer is considered down. */
 const TIMEOUT_MS = 1_000;
 
-/** The version and the disk of this controller, and the nodes that follow it. */
-export function localVersions({ feeds, disk }: Pick<ControllerRuntime, 'feeds' | 'disk'>): internal.NodeVersions {
-  const versions = { controllerVersion: BUILD_VERSION, followers: feeds.followers };
+/** The version, location and disk of this controller, and the nodes that follow it. */
+export function localVersions({
+  feeds,
+  disk,
+  location,
+}: Pick<ControllerRuntime, 'feeds' | 'disk' | 'location'>): internal.NodeVersions {
+  const versions = { controllerVersion: BUILD_VERSION, followers: feeds.followers, ...location };
   if (disk === undefined || disk.state === 'responsive') return versions;
   const { directory, isHung, stalledMs } = disk;
   return { ...versions, stalledDisk: { directory, isHung, stalledMs, topics: [] } };
@@ -45,6 +49,8 @@ export async function describeNodes(runtime: ControllerRuntime, connector: Conne
       id,
       address: endpoint,
       version: versions?.controllerVersion ?? '',
+      machine: versions?.machine,
+      rack: versions?.rack,
       ...(id === nodeId && failures.length > 0 && { auditFailures: { failures } }),
       ...hungDisksField(versions?.stalledDisk?.isHung === true ? [versions.stalledDisk] : []),
     })),

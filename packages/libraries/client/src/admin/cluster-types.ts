@@ -204,6 +204,10 @@ export interface NodeDescription {
   readonly hungDisks?: readonly { readonly directory: string; readonly stalledMs: number }[];
   /** On the active controller: the nodes that report a failing audit log; absent if there are none. */
   readonly auditFailures?: readonly { readonly node: string; readonly reason: string }[];
+  /** A controller's barnabas.machine; absent if it is down or does not report it. */
+  readonly machine?: string | undefined;
+  /** A controller's broker.rack; absent if it is down or has none. */
+  readonly rack?: string | undefined;
 }
 
 /** The state of the controller quorum. */

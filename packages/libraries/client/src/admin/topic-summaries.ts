@@ -20,13 +20,16 @@ export interface TopicSummaries {
 }
 
 /** Summarizes all topics, including internal ones. The timeout applies to each page. */
-export async function summarizeTopics(admin: Admin, options: AdminCallOptions = {}): Promise<TopicSummaries> {
+export async function summarizeTopics(
+  admin: Admin,
+  { replicaSets, ...options }: AdminCallOptions & { readonly replicaSets?: boolean } = {},
+): Promise<TopicSummaries> {
   const shares = new Map<number, BrokerShare>();
   const fetchPage = async (page: PageRequest) => {
-    const request = v1.GetMetadataRequest.create({ ...page, summaries: true });
+    const request = v1.GetMetadataRequest.create({ ...page, summaries: true, replicaSets });
     const { topics, brokers, brokerShares, nextPageToken } = await Admin.getMetadata(admin, request, options);
     // A node of an earlier release returns all topics, with their partitions.
-    const summarizer = new TopicSummarizer(brokers);
+    const summarizer = new TopicSummarizer(brokers, request);
     const items = mapResults(topics, ({ name, topicId, internal, lastGrowth, summary, partitions }) => ({
       name,
       topicId,

@@ -40,7 +40,7 @@ export async function clusterFacts(admin: Admin): Promise<ClusterFacts & { reado
 export async function summaryFacts(admin: Admin): Promise<SummaryFacts> {
   const [{ clusterId, brokers }, { topics, shares }] = await Promise.all([
     admin.describeCluster(OPTIONS),
-    summarizeTopics(admin, OPTIONS),
+    summarizeTopics(admin, { ...OPTIONS, replicaSets: true }),
   ]);
   const unfenced = brokers.filter(({ fenced }) => !fenced).map(({ id }) => id);
   const quorumQuery = attempt(admin.describeQuorum(OPTIONS));

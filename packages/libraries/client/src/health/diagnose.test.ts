@@ -78,7 +78,7 @@ test('the health check reports an unresponsive controller, and that the quorum c
     clusterFacts({ quorum: { ...quorum, voters: [voter(1, 0), voter(2, 11_000), voter(3, 100)] } }),
   );
   expect(silent.map(({ text }) => text)).toEqual([
-    '1 controller (2) unresponsive for 10 s; one more failure would lose the quorum',
+    '1 controller (2) unresponsive for 11 s; one more failure would lose the quorum',
   ]);
 });
 
@@ -90,6 +90,7 @@ test('the health check reports replicas that share one machine when another mach
   const findings = diagnose(clusterFacts({ topics, brokers: brokersOn(['a', 'a', 'a', 'b']) }));
   expect(findings.map(({ check, severity, items }) => [check, severity, items])).toEqual([
     ['one-machine', 'warning', ['t-0']],
+    ['replica-placement', 'warning', ['t-0']],
   ]);
   expect(diagnose(clusterFacts({ topics, brokers: brokersOn(['a', 'a', 'a', 'a']) }))).toEqual([]);
 });

@@ -19,6 +19,8 @@ import type {
 import type { StalledCleanup } from '../admin/log-dirs.js';
 import type { NodeScrub } from '../admin/scrub.js';
 import type { TopicSummary } from '../admin/topic-summaries.js';
+import { assessFaultTolerance, REASSIGN } from './fault-tolerance.js';
+import type { FaultTolerance } from './fault-tolerance.js';
 import { about, isCritical, MAX_ITEMS } from './findings.js';
 import type { Finding } from './findings.js';
 
@@ -44,6 +46,9 @@ export const ALERT_BY_CHECK = {
   'tiering-stalled': 'BarnabasCleanupStalled',
   brokers: null,
   'one-machine': null,
+  'quorum-placement': null,
+  'replica-placement': null,
+  'missing-voters': null,
   incomplete: null,
   unauthorized: null,
 } as const;
@@ -132,21 +137,36 @@ export function diagnose(facts: ClusterFacts): readonly Finding[] {
       check: 'one-machine',
       severity: 'warning',
       text: 'with all replicas on one machine, although other machines are available: one failure takes all replicas offline',
-      advice: 'spread the replicas with "barnabas reassign generate" and "barnabas reassign execute"',
+      advice: `spread the replicas: ${REASSIGN}`,
     }),
-    ...about(
-      brokers.filter(({ fenced }) => fenced).map(({ id }) => String(id)),
-      'broker',
-      {
-        check: 'fenced-brokers',
-        severity: 'warning',
-        text: 'fenced: not sending heartbeats, or not ready yet',
-        advice: 'start the brokers, or remove permanently lost ones with "barnabas brokers unregister"',
-      },
-    ),
+    ...fencedFindings(brokers, topics),
+    ...assessFaultTolerance(facts, topics).findings,
     ...failedQueryFindings(facts),
   ];
   return [...findings.filter(isCritical), ...findings.filter((item) => !isCritical(item))];
+}
+
+/** Whether the cluster survives the loss of a machine or zone. `diagnose` includes the findings, but not the notes. */
+export function faultToleranceOf(facts: ClusterFacts): FaultTolerance {
+  return assessFaultTolerance(facts, summariesOf(facts));
+}
+
+function fencedFindings(brokers: ClusterFacts['brokers'], topics: readonly TopicSummary[]): readonly Finding[] {
+  const ids = brokers.filter(({ fenced }) => fenced).map(({ id }) => id);
+  const eligible = brokers.filter(({ fenced, decommissioning }) => !fenced && !decommissioning).length;
+  // A broker can be unregistered only without replicas. Moving them needs a leader, and enough other brokers.
+  const canMove = ({ leaderless, replicaSets }: TopicSummary): boolean =>
+    leaderless.length === 0 &&
+    replicaSets?.sets.every((set) => set.brokers.length <= eligible || !set.brokers.some((id) => ids.includes(id))) ===
+      true;
+  const commands = [`decommission ${ids.join(' ')}`, ...ids.map((id) => `unregister ${id}`)];
+  const removal = `, or remove it with ${commands.map((command) => `"barnabas brokers ${command}"`).join(', then ')}`;
+  return about(ids.map(String), 'broker', {
+    check: 'fenced-brokers',
+    severity: 'warning',
+    text: 'fenced: not sending heartbeats, or not ready yet',
+    advice: `start the brokers; if one is lost for good, start a replacement with the same node id and an empty data directory${topics.every(canMove) ? removal : ''}; see docs/operations.md#replace-a-failed-broker`,
+  });
 }
 
 const noBrokers: Finding = {
@@ -167,7 +187,7 @@ const unauthorized: Finding = {
 
 /** The topics of the facts, as summaries. */
 export function summariesOf({ summaries, topics, brokers }: ClusterFacts): readonly TopicSummary[] {
-  const summarizer = new TopicSummarizer(brokers);
+  const summarizer = new TopicSummarizer(brokers, { replicaSets: true });
   return summaries ?? topics.map(({ partitions, ...topic }) => ({ ...topic, ...summarizer.summarize(partitions) }));
 }
 
@@ -346,7 +366,8 @@ function quorumFindings({ quorum, quorumError }: ClusterFacts): readonly Finding
         check: 'quorum',
         severity: 'critical',
         text,
-        advice: 'start controllers until a majority is running',
+        advice:
+          'start a majority of the controllers with their original disks; if too many disks are lost, see docs/recovery.md',
         items: [],
       },
     ];
@@ -360,8 +381,16 @@ function quorumFindings({ quorum, quorumError }: ClusterFacts): readonly Finding
     {
       check: 'controllers',
       severity: 'warning',
-      text: `unresponsive for ${SILENT_MS / 1000} s${isLast ? '; one more failure would lose the quorum' : ''}`,
-      advice: 'start the controllers, or remove them from the quorum with "barnabas quorum remove-voter"',
+      text: `unresponsive ${[...new Set(silent.map(silenceOf))].join(' and ')}${isLast ? '; one more failure would lose the quorum' : ''}`,
+      advice:
+        'start the controllers; if one is lost for good, start a replacement with the same node id and an empty data directory, which becomes a voter automatically; see docs/operations.md#replace-a-failed-controller',
     },
   );
+}
+
+function silenceOf({ lastContactMs }: QuorumReplica): string {
+  if (lastContactMs < 0) return 'since before the last election';
+  const seconds = Math.floor(lastContactMs / 1000);
+  if (seconds < 120) return `for ${seconds} s`;
+  return seconds < 7200 ? `for ${Math.floor(seconds / 60)} min` : `for ${Math.floor(seconds / 3600)} h`;
 }

@@ -13,6 +13,9 @@ export interface Finding {
   readonly items: readonly string[];
 }
 
+/** A weakness that follows from the cluster's size or settings. It does not affect the status. */
+export type Note = Omit<Finding, 'severity'>;
+
 export type HealthStatus = 'healthy' | 'degraded' | 'unhealthy';
 
 const MAX_SHOWN_ITEMS = 5;

@@ -105,7 +105,7 @@ async function getMetadata(
   const brokers = allBrokers(image, listener);
   const isList = !request.brokersOnly && names.length === 0;
   const page = isList ? pageOfTopics(image, request) : undefined;
-  const summarizer = request.summaries === true ? new TopicSummarizer(brokers) : undefined;
+  const summarizer = request.summaries === true ? new TopicSummarizer(brokers, request) : undefined;
   if (summarizer === undefined)
     requireFit(page?.items ?? names.flatMap((name) => image.topics.named(name) ?? []), minPartitionBytes);
   const describe = (topic: TopicImage): v1.Topic =>

@@ -1,8 +1,8 @@
 /**
  * `barnabas doctor`: checks the cluster, its configuration, connectivity and the local machine, and reports problems.
  */
-import { diagnose, healthStatusOf, summaryFacts } from '@barnabas/client/health';
-import type { ClusterFacts, Finding } from '@barnabas/client/health';
+import { diagnose, faultToleranceOf, healthStatusOf, summaryFacts } from '@barnabas/client/health';
+import type { ClusterFacts, Finding, Note } from '@barnabas/client/health';
 import { formatBytes } from '@barnabas/common/quantities';
 import type { Action, CommandContext } from '../../context/command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK } from '../../terminal/errors.js';
@@ -23,6 +23,7 @@ interface CheckResult {
   /** Printed if there are no findings. */
   readonly okMessage: string;
   readonly findings: readonly Finding[];
+  readonly notes?: readonly Note[];
 }
 
 export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) => {
@@ -48,6 +49,8 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
     });
   } else {
     const brokers = facts.brokers.filter(({ fenced }) => !fenced);
+    const findings = diagnose(facts);
+    const { notes, toleratesMachineLoss } = faultToleranceOf(facts);
     checkResults.push(
       await checkConnectivity(
         context,
@@ -55,11 +58,15 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
         brokers.map(({ id, address }) => ({ name: `broker ${id}`, address })),
         () => servingAddresses(context),
       ),
-      { name: 'cluster', okMessage: 'partitions, brokers and controllers are healthy', findings: diagnose(facts) },
+      { name: 'cluster', okMessage: 'partitions, brokers and controllers are healthy', findings },
       {
         name: 'configuration',
-        okMessage: 'tolerates a node failure, if the cluster has enough nodes',
+        okMessage:
+          toleratesMachineLoss && findings.length === 0
+            ? 'tolerates the loss of any one machine'
+            : 'the replication settings are consistent, but the loss of a machine may stop the cluster',
         findings: checkConfiguration(facts),
+        notes,
       },
     );
     const nodes = [...addresses, ...brokers].map(({ address }) => address);
@@ -117,11 +124,13 @@ function report({ json, output }: CommandContext, checkResults: readonly CheckRe
       checkResult.findings.map((finding) => ({ area: checkResult.name, ...finding })),
     );
     const verdict = healthStatusOf(findings);
-    output.json({ verdict, examined: checkResults.map(({ name }) => name), findings });
+    const notes = checkResults.flatMap((checkResult) => checkResult.notes ?? []);
+    output.json({ verdict, examined: checkResults.map(({ name }) => name), findings, notes });
     return;
   }
-  for (const { name, okMessage, findings } of checkResults) {
+  for (const { name, okMessage, findings, notes = [] } of checkResults) {
     if (findings.length === 0) output.line(`ok: ${name}: ${okMessage}`);
     for (const { severity, text, advice } of findings) output.line(`${severity}: ${name}: ${text}\n  ${advice}`);
+    for (const { text, advice } of notes) output.line(`note: ${name}: ${text}\n  ${advice}`);
   }
 }

@@ -911,7 +911,15 @@ export interface NodeVersion {
     | HungDisks
     | undefined;
   /** The failing audit logs that nodes have reported to this one, the active controller. Absent if there are none. */
-  auditFailures?: AuditFailures | undefined;
+  auditFailures?:
+    | AuditFailures
+    | undefined;
+  /** A controller's barnabas.machine. Absent for other roles, and if the controller is down or does not report it. */
+  machine?:
+    | string
+    | undefined;
+  /** A controller's broker.rack. Absent like `machine`, and if it is not set. */
+  rack?: string | undefined;
 }
 
 /** The nodes whose audit log is failing. */
@@ -6114,7 +6122,16 @@ export const DescribeNodesResponse = {
 };
 
 function createBaseNodeVersion(): NodeVersion {
-  return { role: 0, id: 0, address: "", version: "", hungDisks: undefined, auditFailures: undefined };
+  return {
+    role: 0,
+    id: 0,
+    address: "",
+    version: "",
+    hungDisks: undefined,
+    auditFailures: undefined,
+    machine: undefined,
+    rack: undefined,
+  };
 }
 
 export const NodeVersion = {
@@ -6136,6 +6153,12 @@ export const NodeVersion = {
     }
     if (message.auditFailures !== undefined) {
       AuditFailures.encode(message.auditFailures, writer.uint32(122).fork()).ldelim();
+    }
+    if (message.machine !== undefined) {
+      writer.uint32(130).string(message.machine);
+    }
+    if (message.rack !== undefined) {
+      writer.uint32(138).string(message.rack);
     }
     return writer;
   },
@@ -6189,6 +6212,20 @@ export const NodeVersion = {
 
           message.auditFailures = AuditFailures.decode(reader, reader.uint32());
           continue;
+        case 16:
+          if (tag !== 130) {
+            break;
+          }
+
+          message.machine = reader.string();
+          continue;
+        case 17:
+          if (tag !== 138) {
+            break;
+          }
+
+          message.rack = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -6213,6 +6250,8 @@ export const NodeVersion = {
     message.auditFailures = (object.auditFailures !== undefined && object.auditFailures !== null)
       ? AuditFailures.fromPartial(object.auditFailures)
       : undefined;
+    message.machine = object.machine ?? undefined;
+    message.rack = object.rack ?? undefined;
     return message;
   },
 };

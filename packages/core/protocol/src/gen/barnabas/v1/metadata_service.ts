@@ -72,6 +72,22 @@ export interface TopicSummary {
   onOneMachine: number[];
   /** Number of partitions whose leader is not the preferred one. */
   notPreferredCount: number;
+  /** The placement of the partitions; absent unless the request has `replica_sets`. */
+  replicaSets?: ReplicaSets | undefined;
+}
+
+/** Wraps a list so that it can be absent. */
+export interface ReplicaSets {
+  /** One entry for each distinct set of brokers. */
+  sets: ReplicaSet[];
+}
+
+/** The partitions of a topic that have their replicas on the same brokers. */
+export interface ReplicaSet {
+  /** The broker ids in ascending order, without those that reassignments are adding. */
+  brokers: number[];
+  /** The partition numbers. */
+  partitions: number[];
 }
 
 /** An addition of partitions to a topic, which moves keys to other partitions. */
@@ -187,7 +203,11 @@ export interface GetMetadataRequest {
     | string
     | undefined;
   /** Describe each topic by its `summary` instead of its `partitions`. Earlier releases ignore it. */
-  summaries?: boolean | undefined;
+  summaries?:
+    | boolean
+    | undefined;
+  /** With `summaries`, also return each topic's replica sets. Absent means false. Earlier releases ignore it. */
+  replicaSets?: boolean | undefined;
 }
 
 /** The brokers and the requested topics. */
@@ -578,6 +598,7 @@ function createBaseTopicSummary(): TopicSummary {
     isrSizes: [],
     onOneMachine: [],
     notPreferredCount: 0,
+    replicaSets: undefined,
   };
 }
 
@@ -614,6 +635,9 @@ export const TopicSummary = {
     writer.ldelim();
     if (message.notPreferredCount !== 0) {
       writer.uint32(64).int32(message.notPreferredCount);
+    }
+    if (message.replicaSets !== undefined) {
+      ReplicaSets.encode(message.replicaSets, writer.uint32(74).fork()).ldelim();
     }
     return writer;
   },
@@ -721,6 +745,13 @@ export const TopicSummary = {
 
           message.notPreferredCount = reader.int32();
           continue;
+        case 9:
+          if (tag !== 74) {
+            break;
+          }
+
+          message.replicaSets = ReplicaSets.decode(reader, reader.uint32());
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -743,6 +774,134 @@ export const TopicSummary = {
     message.isrSizes = object.isrSizes?.map((e) => e) || [];
     message.onOneMachine = object.onOneMachine?.map((e) => e) || [];
     message.notPreferredCount = object.notPreferredCount ?? 0;
+    message.replicaSets = (object.replicaSets !== undefined && object.replicaSets !== null)
+      ? ReplicaSets.fromPartial(object.replicaSets)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseReplicaSets(): ReplicaSets {
+  return { sets: [] };
+}
+
+export const ReplicaSets = {
+  encode(message: ReplicaSets, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    for (const v of message.sets) {
+      ReplicaSet.encode(v!, writer.uint32(10).fork()).ldelim();
+    }
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReplicaSets {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReplicaSets();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag !== 10) {
+            break;
+          }
+
+          message.sets.push(ReplicaSet.decode(reader, reader.uint32()));
+          continue;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReplicaSets>): ReplicaSets {
+    return ReplicaSets.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplicaSets>): ReplicaSets {
+    const message = createBaseReplicaSets();
+    message.sets = object.sets?.map((e) => ReplicaSet.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseReplicaSet(): ReplicaSet {
+  return { brokers: [], partitions: [] };
+}
+
+export const ReplicaSet = {
+  encode(message: ReplicaSet, writer: _m0.Writer = _m0.Writer.create()): _m0.Writer {
+    writer.uint32(10).fork();
+    for (const v of message.brokers) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    writer.uint32(18).fork();
+    for (const v of message.partitions) {
+      writer.int32(v);
+    }
+    writer.ldelim();
+    return writer;
+  },
+
+  decode(input: _m0.Reader | Uint8Array, length?: number): ReplicaSet {
+    const reader = input instanceof _m0.Reader ? input : _m0.Reader.create(input);
+    let end = length === undefined ? reader.len : reader.pos + length;
+    const message = createBaseReplicaSet();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1:
+          if (tag === 8) {
+            message.brokers.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 10) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.brokers.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+        case 2:
+          if (tag === 16) {
+            message.partitions.push(reader.int32());
+
+            continue;
+          }
+
+          if (tag === 18) {
+            const end2 = reader.uint32() + reader.pos;
+            while (reader.pos < end2) {
+              message.partitions.push(reader.int32());
+            }
+
+            continue;
+          }
+
+          break;
+      }
+      if ((tag & 7) === 4 || tag === 0) {
+        break;
+      }
+      reader.skipType(tag & 7);
+    }
+    return message;
+  },
+
+  create(base?: DeepPartial<ReplicaSet>): ReplicaSet {
+    return ReplicaSet.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReplicaSet>): ReplicaSet {
+    const message = createBaseReplicaSet();
+    message.brokers = object.brokers?.map((e) => e) || [];
+    message.partitions = object.partitions?.map((e) => e) || [];
     return message;
   },
 };
@@ -1274,6 +1433,7 @@ function createBaseGetMetadataRequest(): GetMetadataRequest {
     pageSize: undefined,
     pageToken: undefined,
     summaries: undefined,
+    replicaSets: undefined,
   };
 }
 
@@ -1296,6 +1456,9 @@ export const GetMetadataRequest = {
     }
     if (message.summaries !== undefined) {
       writer.uint32(48).bool(message.summaries);
+    }
+    if (message.replicaSets !== undefined) {
+      writer.uint32(56).bool(message.replicaSets);
     }
     return writer;
   },
@@ -1349,6 +1512,13 @@ export const GetMetadataRequest = {
 
           message.summaries = reader.bool();
           continue;
+        case 7:
+          if (tag !== 56) {
+            break;
+          }
+
+          message.replicaSets = reader.bool();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -1369,6 +1539,7 @@ export const GetMetadataRequest = {
     message.pageSize = object.pageSize ?? undefined;
     message.pageToken = object.pageToken ?? undefined;
     message.summaries = object.summaries ?? undefined;
+    message.replicaSets = object.replicaSets ?? undefined;
     return message;
   },
 };

@@ -583,7 +583,15 @@ export interface NodeVersions {
   /** The nodes that follow the metadata log from this controller. */
   followers: NodeVersion[];
   /** The controller's own disk; absent if it is responsive. */
-  stalledDisk?: StalledDisk | undefined;
+  stalledDisk?:
+    | StalledDisk
+    | undefined;
+  /** The controller's barnabas.machine; absent from earlier releases. */
+  machine?:
+    | string
+    | undefined;
+  /** The controller's broker.rack; absent if it is not set. */
+  rack?: string | undefined;
 }
 
 /** A voter. */
@@ -3962,7 +3970,7 @@ export const DescribeQuorumResponse = {
 };
 
 function createBaseNodeVersions(): NodeVersions {
-  return { controllerVersion: "", followers: [], stalledDisk: undefined };
+  return { controllerVersion: "", followers: [], stalledDisk: undefined, machine: undefined, rack: undefined };
 }
 
 export const NodeVersions = {
@@ -3975,6 +3983,12 @@ export const NodeVersions = {
     }
     if (message.stalledDisk !== undefined) {
       StalledDisk.encode(message.stalledDisk, writer.uint32(26).fork()).ldelim();
+    }
+    if (message.machine !== undefined) {
+      writer.uint32(34).string(message.machine);
+    }
+    if (message.rack !== undefined) {
+      writer.uint32(42).string(message.rack);
     }
     return writer;
   },
@@ -4007,6 +4021,20 @@ export const NodeVersions = {
 
           message.stalledDisk = StalledDisk.decode(reader, reader.uint32());
           continue;
+        case 4:
+          if (tag !== 34) {
+            break;
+          }
+
+          message.machine = reader.string();
+          continue;
+        case 5:
+          if (tag !== 42) {
+            break;
+          }
+
+          message.rack = reader.string();
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -4026,6 +4054,8 @@ export const NodeVersions = {
     message.stalledDisk = (object.stalledDisk !== undefined && object.stalledDisk !== null)
       ? StalledDisk.fromPartial(object.stalledDisk)
       : undefined;
+    message.machine = object.machine ?? undefined;
+    message.rack = object.rack ?? undefined;
     return message;
   },
 };
