@@ -13,6 +13,16 @@
 {{- $name := printf "%s-controller" (include "barnabas.name" .) }}
 {{- $place := dict "root" . "role" "controller" "name" $name }}
 {{- $selector := include "barnabas.selector" $place }}
+{{- $zone := dict }}
+{{- if .Values.broker.rackFromNodeLabel }}
+{{- /* Health checks need the controllers' zones. The brokers' account may read the label. */}}
+{{- $zone = dict
+  "serviceAccount" (printf "%s-broker" (include "barnabas.name" .))
+  "initContainers" (include "barnabas.rackContainer" .)
+  "volumes" (include "barnabas.rackVolumes" .)
+  "volumeMounts" "- { name: rack, mountPath: /run/barnabas, readOnly: true }"
+  "command" (toYaml (list "sh" "-ec" "export BARNABAS_BROKER_RACK=\"$(cat /run/barnabas/rack)\"; exec barnabas-controller \"$@\"" "barnabas-controller")) }}
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -59,7 +69,7 @@ spec:
       "values" .Values.controller
       "config" (include "barnabas.ownConfig" $place)
       "port" 7800 "httpPort" 7880 "keepsData" true
-      "env" (include "barnabas.controllerEnv" $place)) $place) | trim | nindent 4 }}
+      "env" (include "barnabas.controllerEnv" $place)) $zone $place) | trim | nindent 4 }}
   {{- include "barnabas.dataClaim" (dict "root" . "values" .Values.controller) | nindent 2 }}
 ---
 {{ include "barnabas.disruptionBudget" $place }}
