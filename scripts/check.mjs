@@ -61,6 +61,11 @@ const checks = {
     process.execPath,
     'scripts/commands.mjs',
   ],
+  channels: [
+    'every example that opens a gRPC channel detects a lost gateway',
+    process.execPath,
+    'scripts/channel-settings.mjs',
+  ],
   k8s: ['the chart renders, and k8s/manifests matches its output', process.execPath, 'scripts/k8s.mjs', '--check'],
   workflow: ['the GitHub workflow is valid', 'actionlint'],
   manifest: [

@@ -21,7 +21,18 @@ pathlib.Path(folder).mkdir(parents=True, exist_ok=True)
 db = sqlite3.connect(f"{folder}/kv.db", check_same_thread=False, isolation_level=None)
 db.execute("CREATE TABLE IF NOT EXISTS kv (key TEXT PRIMARY KEY, value BLOB, version INTEGER)")
 db.execute("CREATE TABLE IF NOT EXISTS position (next INTEGER)")
-service = log_service_pb2_grpc.LogServiceStub(grpc.insecure_channel(address))
+# These settings detect a gateway whose machine is lost (docs/writing-a-client.md#lost-gateways).
+options = [
+    ("grpc.keepalive_time_ms", 10_000),
+    ("grpc.keepalive_timeout_ms", 5_000),
+    ("grpc.http2.ping_timeout_ms", 5_000),
+    ("grpc.http2.max_pings_without_data", 0),
+    ("grpc.http2.bdp_probe", 0),  # its pings would time out on a slow link
+    ("grpc.http2.lookahead_bytes", 4_194_304),
+    ("grpc.min_reconnect_backoff_ms", 4_000),  # the connect timeout
+    ("grpc.max_reconnect_backoff_ms", 1_000),
+]
+service = log_service_pb2_grpc.LogServiceStub(grpc.insecure_channel(address, options))
 updated = threading.Condition()  # guards the database, and notifies waiters of new records
 
 

@@ -25,7 +25,9 @@ class Orders(services.OrdersServicer):
         return messages.Price(customer_id=order.customer_id, number=order.number, cents=250 * order.number)
 
 
-server = grpc.server(ThreadPoolExecutor(16))
+# Permits the client's pings, in case it calls this server directly. Barnabas does not need these options.
+options = [("grpc.http2.min_ping_interval_without_data_ms", 5_000), ("grpc.keepalive_permit_without_calls", 1)]
+server = grpc.server(ThreadPoolExecutor(16), options=options)
 services.add_OrdersServicer_to_server(Orders(), server)
 server.add_insecure_port(sys.argv[1] if len(sys.argv) > 1 else "127.0.0.1:50051")
 server.start()

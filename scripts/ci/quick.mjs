@@ -23,6 +23,7 @@ const CHECKS = {
   unused: /\.(?:ts|[cm]js)$|package\.json$|knip/,
   docs: /^(?:packages|services|proto|k8s|docs\/reference|scripts\/(?:reference|docs|option-list))/,
   commands: /\.md$|^k8s\/|^packages\/tools\/cli\/src\/commands\/|^scripts\/commands/,
+  channels: /\.md$|^examples\/|^scripts\/channel-settings/,
   python: /^clients\/python\/src\/|python-imports/,
   'proto breaking gen': /^proto\/|^buf\.|\/gen\/|\/v1\/|^scripts\/gen\./,
   k8s: /^k8s\/|^scripts\/k8s\./,

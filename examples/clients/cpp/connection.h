@@ -52,7 +52,16 @@ inline std::shared_ptr<grpc::ChannelCredentials> credentials() {
   return grpc::CompositeChannelCredentials(tls, grpc::MetadataCredentialsFromPlugin(std::move(header)));
 }
 
-inline std::shared_ptr<grpc::Channel> open(const std::string& address, const grpc::ChannelArguments& arguments = {}) {
+inline std::shared_ptr<grpc::Channel> open(const std::string& address, grpc::ChannelArguments arguments = {}) {
+  // These settings detect a gateway whose machine is lost (docs/writing-a-client.md#lost-gateways).
+  arguments.SetInt("grpc.keepalive_time_ms", 10000);
+  arguments.SetInt("grpc.keepalive_timeout_ms", 5000);
+  arguments.SetInt("grpc.http2.ping_timeout_ms", 5000);
+  arguments.SetInt("grpc.http2.max_pings_without_data", 0);
+  arguments.SetInt("grpc.http2.bdp_probe", 0);  // its pings would time out on a slow link
+  arguments.SetInt("grpc.http2.lookahead_bytes", 4194304);
+  arguments.SetInt("grpc.min_reconnect_backoff_ms", 4000);  // the connect timeout
+  arguments.SetInt("grpc.max_reconnect_backoff_ms", 1000);
   return grpc::CreateCustomChannel(address, credentials(), arguments);
 }
 

@@ -27,10 +27,7 @@ class Member {
 
   // Runs one stream until it is stopped or fails.
   grpc::Status subscribe(const std::string& address) {
-    grpc::ChannelArguments arguments;  // keepalive pings detect a node that fails silently
-    arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10000);
-    arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 5000);
-    const auto stub = GroupService::NewStub(connection::open(address, arguments));
+    const auto stub = GroupService::NewStub(connection::open(address));
     grpc::ClientContext context;
     const auto stream = stub->Subscribe(&context);
     {

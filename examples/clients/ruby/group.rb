@@ -9,8 +9,6 @@ ADDRESSES, GROUP, TOPIC, INSTANCE = ARGV
 abort 'usage: group.rb HOST:PORT[,HOST:PORT...] GROUP TOPIC [INSTANCE]' unless TOPIC
 $stdout.sync = true
 
-# Keepalive pings detect a node that fails without closing the connection.
-KEEPALIVE = { 'grpc.keepalive_time_ms' => 10_000, 'grpc.keepalive_timeout_ms' => 5_000 }.freeze
 NON_RETRIABLE = [GRPC::InvalidArgument, GRPC::FailedPrecondition, GRPC::Unimplemented, GRPC::PermissionDenied,
                  GRPC::Unauthenticated].freeze
 
@@ -48,7 +46,7 @@ class Member
     @requests << SubscribeRequest.new(start: start)
     @requests.close if @stopping
     requests = Enumerator.new { |out| while (request = @requests.pop) do out << request end }
-    connect(GroupService, address, KEEPALIVE).subscribe(requests).each do |response|
+    connect(GroupService, address).subscribe(requests).each do |response|
       handle(response, address) unless @stopping # later records are redelivered to another member
     end
   end

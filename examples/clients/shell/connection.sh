@@ -12,3 +12,5 @@ if [[ ${BARNABAS_CA:-} ]]; then
   # grpcurl expands the variable itself, so that the secret does not appear in the process list.
   [[ ${AUTHORIZATION:-} ]] && connection+=(-expand-headers -H 'authorization: ${AUTHORIZATION}')
 fi
+# These settings detect a gateway whose machine is lost (docs/writing-a-client.md#lost-gateways).
+connection+=(-keepalive-time 5 -connect-timeout 4)

@@ -42,7 +42,7 @@ filter='def partitions: [.partitions[]?.partition // 0 | tostring] | join(" ");
 subscribe() {
   local address=$1 pipes
   pipes=$(mktemp -d) && mkfifo "$pipes/in" "$pipes/out"
-  (trap '' INT; exec grpcurl "${connection[@]}" -keepalive-time 10 -d @ "$address" barnabas.v1.GroupService/Subscribe) <"$pipes/in" >"$pipes/out" 2>"$pipes/errors" &
+  (trap '' INT; exec grpcurl "${connection[@]}" -d @ "$address" barnabas.v1.GroupService/Subscribe) <"$pipes/in" >"$pipes/out" 2>"$pipes/errors" &
   local grpcurl=$!
   exec {responses}< <(jq --unbuffered -r "$filter" <"$pipes/out")
   exec {requests}>"$pipes/in" # last, or jq would hold it open too

@@ -6,7 +6,7 @@
 import { loadPackageDefinition, status } from '@grpc/grpc-js';
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
-import { channelCredentials, tlsOptions } from './connection';
+import { channelCredentials, channelOptions, limitConnectTime } from './connection';
 import type { ProtoGrpcType } from './gen/group_service';
 import type { SubscribePosition__Output as SubscribePosition } from './gen/barnabas/v1/SubscribePosition';
 import type { SubscribeRequest } from './gen/barnabas/v1/SubscribeRequest';
@@ -40,9 +40,8 @@ let stream: ClientDuplexStream<SubscribeRequest, SubscribeResponse> | undefined;
 
 /** Runs one stream until it is stopped or fails. */
 function subscribe(address: string): Promise<ServiceError | undefined> {
-  // Keepalive pings detect a node that fails without closing the connection.
-  const options = { 'grpc.keepalive_time_ms': 10_000, 'grpc.keepalive_timeout_ms': 5_000, ...tlsOptions(address) };
-  const client = new barnabas.v1.GroupService(address, channelCredentials(address), options);
+  const client = new barnabas.v1.GroupService(address, channelCredentials(address), channelOptions(address));
+  limitConnectTime(client);
   const opened = client.Subscribe();
   stream = opened;
   if (member.memberId !== '') member.incarnation++;

@@ -7,14 +7,25 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"os"
+	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
 )
 
 // Open calls grpc.NewClient with the credentials from the environment.
 func Open(address string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
+	// These settings detect a gateway whose machine is lost (docs/writing-a-client.md#lost-gateways).
+	options = append([]grpc.DialOption{
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			MinConnectTimeout: 4 * time.Second,
+			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
+		}),
+	}, options...)
 	ca, certificate := os.Getenv("BARNABAS_CA"), os.Getenv("BARNABAS_CERTIFICATE")
 	if ca == "" {
 		return grpc.NewClient(address, append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))...)

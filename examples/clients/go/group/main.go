@@ -14,9 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
 	barnabas "barnabas.example/client/barnabas/v1"
@@ -55,9 +53,7 @@ func main() {
 
 // Runs one stream until it is stopped or fails.
 func (m *member) subscribe(stopping context.Context, address string) error {
-	channel, err := connection.Open(address,
-		// Keepalive pings detect a node that fails without closing the connection.
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}))
+	channel, err := connection.Open(address)
 	if err != nil {
 		return err
 	}

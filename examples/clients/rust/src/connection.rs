@@ -5,11 +5,22 @@ use std::{env, error::Error, fs::read, time::Duration};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use tonic::{Code, Request, Status, transport::{Certificate, ClientTlsConfig, Endpoint, Identity}};
 
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// These settings detect a gateway whose machine is lost (docs/writing-a-client.md#lost-gateways).
 pub fn endpoint(address: &str) -> Result<Endpoint, Box<dyn Error>> {
+    Ok(with_transport(address)?
+        .http2_keep_alive_interval(Duration::from_secs(10))
+        .keep_alive_timeout(Duration::from_secs(5))
+        .keep_alive_while_idle(true)
+        .connect_timeout(CONNECT_TIMEOUT))
+}
+
+fn with_transport(address: &str) -> Result<Endpoint, Box<dyn Error>> {
     let Ok(ca) = env::var("BARNABAS_CA") else {
         return Ok(Endpoint::from_shared(format!("http://{address}"))?);
     };
-    let mut tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read(ca)?));
+    let mut tls = ClientTlsConfig::new().timeout(CONNECT_TIMEOUT).ca_certificate(Certificate::from_pem(read(ca)?));
     if let Ok(certificate) = env::var("BARNABAS_CERTIFICATE") {
         let identity = read(certificate)?; // the file also contains the private key
         tls = tls.identity(Identity::from_pem(&identity, &identity));

@@ -28,7 +28,7 @@ public class Client {
   public static void main(String[] args) {
     List<ManagedChannel> channels =
         Arrays.stream((args.length > 0 ? args[0] : "127.0.0.1:7600").split(","))
-            .map(address -> Grpc.newChannelBuilder(address, InsecureChannelCredentials.create()).build())
+            .map(Client::connect)
             .toList();
     int customers = args.length > 1 ? Integer.parseInt(args[1]) : 2;
     int calls = args.length > 2 ? Integer.parseInt(args[2]) : 5;
@@ -41,6 +41,15 @@ public class Client {
       int customer = index;
       new Thread(() -> shop(channels, customer, calls)).start();
     }
+  }
+
+  /** The pings detect a gateway whose machine is lost, even while a call waits for minutes. */
+  static ManagedChannel connect(String address) {
+    return Grpc.newChannelBuilder(address, InsecureChannelCredentials.create())
+        .keepAliveTime(10, TimeUnit.SECONDS)
+        .keepAliveTimeout(5, TimeUnit.SECONDS)
+        .keepAliveWithoutCalls(true)
+        .build();
   }
 
   /** Places orders one after another. Every other customer makes each fifth call a request for a price. */

@@ -2,6 +2,7 @@ import io.grpc.*;
 import java.io.*;
 import java.util.*;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 
 /** Opens channels, with the TLS settings and credentials from the environment, and decides which errors to retry. */
 class Connection {
@@ -11,7 +12,9 @@ class Connection {
       Status.Code.ABORTED, Status.Code.INTERNAL, Status.Code.UNKNOWN, Status.Code.DEADLINE_EXCEEDED);
 
   static ManagedChannelBuilder<?> to(String address) throws IOException {
-    return Grpc.newChannelBuilder(address, credentials()).maxInboundMessageSize(64 << 20);
+    return Grpc.newChannelBuilder(address, credentials()).maxInboundMessageSize(64 << 20)
+        // These settings detect a gateway whose machine is lost (docs/writing-a-client.md#lost-gateways).
+        .keepAliveTime(10, TimeUnit.SECONDS).keepAliveTimeout(5, TimeUnit.SECONDS).keepAliveWithoutCalls(true);
   }
 
   static Metadata.Key<String> key(String name) {
