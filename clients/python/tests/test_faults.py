@@ -223,7 +223,7 @@ def test_a_silent_channel_is_replaced_and_closed_after_its_calls(gateway: Gatewa
         until(lambda: gateway.requests)
         old.heard_at = float("-inf")
         connection.avoid(old)
-        channel = old.channel
+        channel: Any = old.channel
         del old
         assert connection.gateway().channel is not channel
         gateway.held.set()

@@ -73,13 +73,17 @@ def check(part: _HasError) -> None:
         raise from_proto(part.error)
 
 
+def _trailers_of(failure: grpc.RpcError) -> dict[str, str]:
+    return dict(iter(failure.trailing_metadata() or ()))  # type: ignore[arg-type]
+
+
 def is_from_gateway(failure: grpc.RpcError) -> bool:
-    return any(key == "barnabas-error-code" for key, _ in failure.trailing_metadata() or ())
+    return "barnabas-error-code" in _trailers_of(failure)
 
 
 def from_status(failure: grpc.RpcError, address: str, *, tls: bool, stream: bool) -> BarnabasError:
     status, details = failure.code(), failure.details() or ""
-    trailers = dict(iter(failure.trailing_metadata() or ()))  # type: ignore[arg-type, var-annotated]
+    trailers = _trailers_of(failure)
     if "barnabas-error-code" in trailers:
         return make_error(trailers["barnabas-error-code"], details, trailers.get("barnabas-retriable") == "true")
 
