@@ -16,7 +16,8 @@ afterEach(() => {
 function start(topics: 'all' | 'asked', route: 'leaders' | 'bootstrap' = 'leaders') {
   const environment = testEnvironment();
   const state = { silent: new Set<number>(), fenced: new Set<number>(), metadataOffset: 1 };
-  const watches: { id: number; intervalMs?: string; stream: ResponseStream<v1.WatchMetadataResponse> }[] = [];
+  const watches: { id: number; intervalMs: string | undefined; stream: ResponseStream<v1.WatchMetadataResponse> }[] =
+    [];
   const metadata = () => ({
     clusterId: 'cluster',
     metadataOffset: state.metadataOffset++,

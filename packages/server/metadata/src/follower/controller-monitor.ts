@@ -3,8 +3,8 @@
  * metadata stream carries nothing, so the node probes.
  *
  * Invariants:
- *   CM1  a followed controller that does not respond is left only for one that does
- *   CM2  connections are dropped only after another controller has become active, because a call to a busy active
+ *   CTM1  a followed controller that does not respond is left only for one that does
+ *   CTM2  connections are dropped only after another controller has become active, because a call to a busy active
  *        controller can still succeed
  */
 import type { Timer, Timers } from '@barnabas/common';
