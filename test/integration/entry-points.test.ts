@@ -1,6 +1,6 @@
 /** A cluster that is started only from the entry points of the three services, as the chart starts it. */
 import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { hostname, tmpdir } from 'node:os';
 import path from 'node:path';
 import { BarnabasClient } from '@barnabas/client';
 import { BUILD_VERSION } from '@barnabas/common/build-info';
@@ -39,7 +39,7 @@ test('a controller, a broker and a gateway accept and return records, and exit w
   const read: string[] = [];
   try {
     expect(await client.admin().describeNodes()).toEqual([
-      { role: 'controller', id: 1, address: roles['controller'], version: BUILD_VERSION },
+      { role: 'controller', id: 1, address: roles['controller'], version: BUILD_VERSION, machine: hostname() },
       { role: 'broker', id: 2, address: reports[1].roles['broker'], version: BUILD_VERSION },
       { role: 'gateway', id: -1, address: reports[2].roles['gateway'], version: BUILD_VERSION },
     ]);

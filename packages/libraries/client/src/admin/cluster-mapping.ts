@@ -73,7 +73,7 @@ const NODE_ROLES = new Map<v1.NodeRole, NodeDescription['role']>([
 
 /** Omits roles that this client does not know. */
 export function fromWireNodes({ nodes }: v1.DescribeNodesResponse): NodeDescription[] {
-  return nodes.flatMap(({ hungDisks, auditFailures, ...node }) => {
+  return nodes.flatMap(({ hungDisks, auditFailures, machine, rack, ...node }) => {
     const role = NODE_ROLES.get(node.role);
     return role === undefined
       ? []
@@ -83,6 +83,8 @@ export function fromWireNodes({ nodes }: v1.DescribeNodesResponse): NodeDescript
             role,
             ...(hungDisks && { hungDisks: hungDisks.disks }),
             ...(auditFailures && { auditFailures: auditFailures.failures }),
+            ...(machine !== undefined && { machine }),
+            ...(rack !== undefined && { rack }),
           },
         ];
   });
