@@ -263,6 +263,7 @@ class Broker implements Role {
         router: this.#routing.router,
         random,
         onFault: this.#fail,
+        sessionTimeoutMs: () => this.#lifecycle.sessionTimeoutMs,
         coordinator: () => (this.#isServing ? this.#node?.shares?.coordinator : undefined),
       }),
     });

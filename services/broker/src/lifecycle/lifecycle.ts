@@ -98,6 +98,7 @@ export class BrokerLifecycle {
   #rejoinOffset = 0;
   /** The configured heartbeat interval, shortened to fit the controller's session timeout. */
   #intervalMs: number;
+  #sessionTimeoutMs = Infinity;
   #leaving = false;
   /** Set by `leave`. */
   #isQuorumLost: (() => boolean) | undefined;
@@ -145,6 +146,11 @@ export class BrokerLifecycle {
   /** Whether the metadata predates an interruption, and so may wrongly show the broker as unfenced and in sync. */
   get hasStaleMetadata(): boolean {
     return this.options.source.image.offset < this.#rejoinOffset;
+  }
+
+  /** The controller's broker.session.timeout.ms. Infinity if it has not reported one. */
+  get sessionTimeoutMs(): number {
+    return this.#sessionTimeoutMs;
   }
 
   /** See ConfirmLeadership. */
@@ -329,6 +335,7 @@ export class BrokerLifecycle {
       const response = await controller.brokerHeartbeat(request, this.#within(heartbeatIntervalMs));
       this.#recordContact(response);
       const { sessionTimeoutMs = Infinity } = response;
+      this.#sessionTimeoutMs = sessionTimeoutMs;
       this.#intervalMs = Math.min(heartbeatIntervalMs, sessionTimeoutMs / MIN_HEARTBEATS_PER_SESSION);
       if (response.isMetadataOlder === true) this.options.onFault(metadataRolledBack());
       this.options.clusterClock?.update(response, sentAtMs);

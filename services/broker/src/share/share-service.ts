@@ -25,6 +25,8 @@ export interface ShareServiceParts {
   readonly coordinator: () => ShareCoordinator | undefined;
   readonly router: ClusterRouter;
   readonly random: Random;
+  /** broker.session.timeout.ms. */
+  readonly sessionTimeoutMs: () => number;
   readonly onFault: (fault: InvariantError) => void;
 }
 

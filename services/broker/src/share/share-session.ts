@@ -13,6 +13,7 @@ import type { CallContext, MessageStream } from '@barnabas/rpc';
 import { MAX_MS, topicIdOf } from './core/index.js';
 import type { ShareMember } from './core/index.js';
 import { sizeOf } from './record-conversion.js';
+import { RelayWatch } from './relay-watch.js';
 import type { ShareCoordinator } from './share-coordinator.js';
 import type { ShareConsumer } from './deliveries.js';
 import type { ShareRunner } from './share-runner.js';
@@ -23,6 +24,8 @@ export interface ShareSessionParts {
   readonly coordinator: ShareCoordinator;
   readonly random: Random;
   readonly router: Pick<ClusterRouter, 'environment'>;
+  /** broker.session.timeout.ms. */
+  readonly sessionTimeoutMs: () => number;
   readonly onFault: (fault: InvariantError) => void;
 }
 
@@ -45,6 +48,8 @@ export class ShareSession implements ShareConsumer {
   #hasClientEnded = false;
   #isFull = false;
   readonly #memberId: string;
+  /** Absent if the stream comes from this process. */
+  readonly #relay: RelayWatch | undefined;
   /** Records buffered for the next message, from any partitions. */
   readonly #outgoing: TurnBuffer<v1.SharedRecord>;
 
@@ -58,6 +63,15 @@ export class ShareSession implements ShareConsumer {
     this.#outgoing = new TurnBuffer(parts.router.environment.timers, (records) => {
       if (!stream.write({ response: { $case: 'records', records: { records: [...records] } } })) this.#isFull = true;
     });
+    const ping = stream.ping?.bind(stream);
+    this.#relay =
+      ping &&
+      new RelayWatch({
+        ping,
+        timers: parts.router.environment.timers,
+        sessionTimeoutMs: parts.sessionTimeoutMs,
+        onSilent: (silentMs) => this.end(relaySilent(silentMs)),
+      });
     stream.handle({
       onMessage: (message) => this.#onReceived(message),
       onEnd: () => {
@@ -212,6 +226,7 @@ export class ShareSession implements ShareConsumer {
   #leave(isBroken: boolean): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
+    this.#relay?.stop();
     this.#outgoing.clear();
     if (this.#running === undefined) return;
     const { groupId, runner, member } = this.#running;
@@ -244,6 +259,13 @@ function checkedDemand({ records }: v1.ShareDemand, { demand }: ShareMember): nu
   throw new BarnabasError(
     'INVALID_REQUEST',
     'Only a consumer that started with `on_demand` may request records, and the count must not be negative',
+  );
+}
+
+function relaySilent(silentMs: number): BarnabasError {
+  return new BarnabasError(
+    'NETWORK_EXCEPTION',
+    `The node that relays this stream did not respond for ${silentMs} ms, so its records were released. Reopen the stream.`,
   );
 }
 
