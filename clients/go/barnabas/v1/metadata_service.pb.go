@@ -39,7 +39,10 @@ type Broker struct {
 	// The broker is being decommissioned and is assigned no new replicas.
 	Decommissioning bool `protobuf:"varint,7,opt,name=decommissioning,proto3" json:"decommissioning,omitempty"`
 	// The machine that the broker runs on (its barnabas.machine); absent if not reported.
-	Machine       *string `protobuf:"bytes,8,opt,name=machine,proto3,oneof" json:"machine,omitempty"`
+	Machine *string `protobuf:"bytes,8,opt,name=machine,proto3,oneof" json:"machine,omitempty"`
+	// The broker epoch, which grows with each restart. Connections from before a change may be dead without a reset.
+	// Absent from earlier releases.
+	Epoch         *int64 `protobuf:"varint,9,opt,name=epoch,proto3,oneof" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,6 +131,13 @@ func (x *Broker) GetMachine() string {
 		return *x.Machine
 	}
 	return ""
+}
+
+func (x *Broker) GetEpoch() int64 {
+	if x != nil && x.Epoch != nil {
+		return *x.Epoch
+	}
+	return 0
 }
 
 // A topic.
@@ -1661,7 +1671,7 @@ var File_barnabas_v1_metadata_service_proto protoreflect.FileDescriptor
 
 const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\n" +
-	"\"barnabas/v1/metadata_service.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\"\xf7\x01\n" +
+	"\"barnabas/v1/metadata_service.proto\x12\vbarnabas.v1\x1a\x17barnabas/v1/error.proto\"\x9c\x02\n" +
 	"\x06Broker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
@@ -1670,9 +1680,11 @@ const file_barnabas_v1_metadata_service_proto_rawDesc = "" +
 	"\x06fenced\x18\x05 \x01(\bR\x06fenced\x124\n" +
 	"\x16in_controlled_shutdown\x18\x06 \x01(\bR\x14inControlledShutdown\x12(\n" +
 	"\x0fdecommissioning\x18\a \x01(\bR\x0fdecommissioning\x12\x1d\n" +
-	"\amachine\x18\b \x01(\tH\x00R\amachine\x88\x01\x01B\n" +
+	"\amachine\x18\b \x01(\tH\x00R\amachine\x88\x01\x01\x12\x19\n" +
+	"\x05epoch\x18\t \x01(\x03H\x01R\x05epoch\x88\x01\x01B\n" +
 	"\n" +
-	"\b_machine\"\xce\x02\n" +
+	"\b_machineB\b\n" +
+	"\x06_epoch\"\xce\x02\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\tR\atopicId\x12\x1a\n" +

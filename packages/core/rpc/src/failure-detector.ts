@@ -15,12 +15,15 @@ export interface BrokerStatus {
   readonly address: string;
   readonly fenced: boolean;
   readonly inControlledShutdown: boolean;
-  /** Absent in the public API. */
-  readonly epoch?: number;
+  /** Absent if a node of an earlier release reported the broker. */
+  readonly epoch?: number | undefined;
 }
 
 /** A controlled shutdown ends with fencing, after which the broker still completes the calls that it has accepted. */
 const SHUTDOWN_GRACE_MS = 5_000;
+
+const hasRestarted = (before: BrokerStatus, { epoch }: BrokerStatus): boolean =>
+  epoch !== undefined && before.epoch !== undefined && epoch !== before.epoch;
 
 export class FailureDetector {
   #brokers: ReadonlyMap<number, BrokerStatus> = new Map();
@@ -39,7 +42,7 @@ export class FailureDetector {
     this.#brokers = new Map([...brokers].map((broker) => [broker.id, broker]));
     for (const before of previous.values()) {
       const broker = this.#brokers.get(before.id);
-      const isReplaced = broker === undefined || broker.epoch !== before.epoch || broker.address !== before.address;
+      const isReplaced = broker === undefined || hasRestarted(before, broker) || broker.address !== before.address;
       if (isReplaced || !broker.fenced) this.#cancelGrace(before.id);
       if (isReplaced && before.address !== source) this.#disconnect(before, broker ? 'has restarted' : 'was removed');
     }

@@ -13,6 +13,8 @@ export interface MetadataPublisher {
   checkImage?(changes: ImageChanges, image: MetadataImage): void;
   /** `changes.base` is the previous call's image, initially the empty image. */
   publish(changes: ImageChanges, image: MetadataImage): void;
+  /** The source's `controllerId` has changed. No image need follow, for example if the node is cut off. */
+  controllerChanged?(): void;
 }
 
 /** A source of the latest image: a broker's or gateway's follower, or a controller. */

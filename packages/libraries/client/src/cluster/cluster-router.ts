@@ -80,7 +80,8 @@ export class ClusterRouter<Env extends Environment = Environment> {
    */
   leader(topic: string, partition: number): LeaderEndpoint | undefined {
     const known = this.view.topic(topic)?.partitions[partition];
-    if (known === undefined || known.leader < 0) {
+    // A broker is fenced before the last of its partitions has a new leader.
+    if (known === undefined || known.leader < 0 || this.view.broker(known.leader)?.fenced === true) {
       this.view.requestRefresh();
       return undefined;
     }

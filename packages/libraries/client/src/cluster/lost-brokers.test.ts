@@ -15,21 +15,35 @@ afterEach(() => {
 
 function start(topics: 'all' | 'asked', route: 'leaders' | 'bootstrap' = 'leaders') {
   const environment = testEnvironment();
-  const state = { silent: new Set<number>(), fenced: new Set<number>(), metadataOffset: 1 };
+  const state = {
+    silent: new Set<number>(),
+    fenced: new Set<number>(),
+    metadataOffset: 1,
+    cutOff: new Set<number>(),
+    epochs: new Map<number, number>(),
+  };
   const watches: { id: number; intervalMs: string | undefined; stream: ResponseStream<v1.WatchMetadataResponse> }[] =
     [];
-  const metadata = () => ({
+  const metadata = (at = 0) => ({
     clusterId: 'cluster',
+    controllerId: state.cutOff.has(at) ? -1 : 1,
     metadataOffset: state.metadataOffset++,
-    brokers: [1, 2, 3].map((id) => ({ id, host: 'broker', port: id, fenced: state.fenced.has(id) })),
+    brokers: [1, 2, 3].map((id) => ({
+      id,
+      host: 'broker',
+      port: id,
+      fenced: state.fenced.has(id),
+      epoch: state.epochs.get(id),
+    })),
   });
-  const push = () => watches.at(-1)?.stream.write(v1.WatchMetadataResponse.create({ ...metadata(), full: true }));
+  const push = () =>
+    watches.at(-1)?.stream.write(v1.WatchMetadataResponse.create({ ...metadata(watches.at(-1)?.id), full: true }));
   const local = new LocalNetwork();
   for (const id of [1, 2, 3]) {
     const registration = service(v1.MetadataServiceDefinition, {
       ...rejectAll(v1.MetadataServiceDefinition),
       getMetadata: async () =>
-        state.silent.has(id) ? new Promise<never>(() => {}) : v1.GetMetadataResponse.create(metadata()),
+        state.silent.has(id) ? new Promise<never>(() => {}) : v1.GetMetadataResponse.create(metadata(id)),
       watchMetadata(_request, stream, { headers }) {
         stream.handle({ onMessage() {}, onClose() {} });
         watches.push({ id, stream, intervalMs: headers.get(HEARTBEAT_HEADER) });
@@ -69,6 +83,18 @@ test('a client drops its connections to a broker when the watch reports it fence
   expect(disconnected).toEqual(['broker:3']);
 });
 
+test('a client drops its connections to a broker with a new epoch, although it never saw it fenced', async () => {
+  const { state, push, disconnected } = start('all');
+  for (const epoch of [undefined, 7, undefined, 7, 8]) {
+    expect(disconnected).toEqual([]);
+    await settle();
+    state.epochs = new Map(epoch === undefined ? [] : [[3, epoch]]);
+    push();
+    await settle();
+  }
+  expect(disconnected).toEqual(['broker:3']);
+});
+
 test('a silent watch moves to a node that responds, not to the next in order', async () => {
   const { state, watches, disconnected } = start('all');
   await settle();
@@ -81,6 +107,23 @@ test('a silent watch moves to a node that responds, not to the next in order', a
     { id: 3, intervalMs: '1000' },
   ]);
   expect(disconnected).toEqual(['broker:1']);
+});
+
+test('the watch leaves a node without a controller, but only for a node that has one', async () => {
+  const { state, watches, push, time } = start('all');
+  const watchedAfter = async (ms: number) => {
+    await settle();
+    time.advance(ms);
+    await settle();
+    return watches.map(({ id }) => id);
+  };
+  await settle();
+  state.cutOff = new Set([1, 2, 3]);
+  push();
+  expect(await watchedAfter(1_000)).toEqual([1]);
+  state.cutOff.delete(3);
+  expect(await watchedAfter(1_000)).toEqual([1, 3]);
+  expect(await watchedAfter(60_000)).toEqual([1, 3]);
 });
 
 test('a call without a watch waits for a busy broker, and only until that broker is fenced', async () => {

@@ -8,7 +8,8 @@
  *        epoch never decreases during the topic's lifetime
  *   MC2  the watch covers the requested topics, or all topics
  *   MC3  there is one cluster: a node with a different cluster id is rejected
- *   MC4  a client that calls brokers directly learns from another node that its own was fenced
+ *   MC4  a client that calls brokers directly learns from another node that its own was fenced, whether that one is
+ *        silent or cut off from the controllers
  */
 import type { Timer } from '@barnabas/common';
 import { BarnabasError, ERRORS, errorFromProto, toBarnabasError, v1 } from '@barnabas/protocol';
@@ -44,6 +45,8 @@ type Watch = MessageStream<v1.WatchMetadataResponse, never>;
 const WIDEN_WATCH_AFTER_MS = 50;
 /** MC4: the watch leaves a silent node after three intervals, so before that node's session has timed out. */
 const DIRECT_WATCH = { headers: { [HEARTBEAT_HEADER]: '1000' } };
+/** MC4: the pauses between the searches for a node that knows a controller. They grow, because the quorum may be lost. */
+const CONTROLLER_SEARCH = { firstMs: 500, factor: 1.25, maxMs: 30_000 };
 
 /** Caches cluster metadata, and keeps it current through a watch. */
 export class MetadataCache implements ClusterView {
@@ -59,6 +62,8 @@ export class MetadataCache implements ClusterView {
   readonly #statuses = new WeakMap<BrokerNode, BrokerStatus>();
   readonly #detector: FailureDetector;
   #isAskingOthers = false;
+  /** Set while the watched node knows no active controller. */
+  #controllerSearch: Timer | undefined;
   #brokersOffset = -1;
   readonly #requestedTopics = new Set<string>();
   readonly #changed = new Listeners();
@@ -131,6 +136,7 @@ export class MetadataCache implements ClusterView {
   close(): void {
     this.#closed = true;
     this.#detector.close();
+    this.#endControllerSearch();
     this.#watchTimer?.cancel();
     this.#ageTimer?.cancel();
     this.#refreshTimer?.cancel();
@@ -252,8 +258,8 @@ export class MetadataCache implements ClusterView {
   }
 
   /** Updates the brokers from another node of this cluster, and returns its address. */
-  async #askOthers(silent: string): Promise<string | undefined> {
-    const other = await this.#parts.pool.askOthers(silent);
+  async #askOthers(silent: string, isUsable?: Parameters<NodePool['askOthers']>[1]): Promise<string | undefined> {
+    const other = await this.#parts.pool.askOthers(silent, isUsable);
     if (other === undefined || this.#closed) return undefined;
     if (this.#clusterId !== '' && this.#clusterId !== other.response.clusterId) return undefined;
     this.#applyResponse(other.response, other.address);
@@ -313,7 +319,7 @@ export class MetadataCache implements ClusterView {
     for (const broker of brokers) {
       const node = fromWireBroker(broker);
       this.#brokers.set(broker.id, node);
-      this.#statuses.set(node, { ...node, inControlledShutdown: broker.inControlledShutdown });
+      this.#statuses.set(node, { ...node, inControlledShutdown: broker.inControlledShutdown, epoch: broker.epoch });
     }
   }
 
@@ -374,6 +380,7 @@ export class MetadataCache implements ClusterView {
     const previous = this.#watch;
     this.#watch = undefined;
     previous?.cancel();
+    this.#endControllerSearch();
     const { pool } = this.#parts;
     const { address } = pool;
     const watch = pool
@@ -398,6 +405,8 @@ export class MetadataCache implements ClusterView {
     this.#parts.pool.succeeded(address);
     try {
       this.#applyWatch(message, address);
+      if (message.controllerId !== -1) this.#endControllerSearch();
+      else if (this.#isDirect && this.#controllerSearch === undefined) this.#searchController(address);
     } catch (error) {
       this.#watch?.cancel();
       this.#onWatchClosed(address, toBarnabasError(error));
@@ -407,6 +416,7 @@ export class MetadataCache implements ClusterView {
   #onWatchClosed(address: string, error: BarnabasError | undefined): void {
     const { environment, options, pool } = this.#parts;
     this.#watch = undefined;
+    this.#endControllerSearch();
     pool.failed(address);
     const policy = { baseMs: options.reconnectBackoffMs, maxMs: options.reconnectBackoffMaxMs };
     // If the node does not support the watch, retry after metadata.max.age.ms. Until then, refresh only when stale.
@@ -427,6 +437,29 @@ export class MetadataCache implements ClusterView {
     if (responsive === undefined || this.#watchFailures === 0) return;
     pool.moveTo(responsive);
     this.#openWatch();
+  }
+
+  /** MC4: a node that is cut off keeps its watch alive, but never reports another change. */
+  #searchController(watched: string, pauseMs = CONTROLLER_SEARCH.firstMs): void {
+    if (this.#closed) return;
+    const { environment, pool } = this.#parts;
+    const search = async (): Promise<void> => {
+      const other = await this.#askOthers(watched, ({ controllerId }) => controllerId !== -1);
+      if (this.#controllerSearch !== timer) return;
+      if (other === undefined) {
+        this.#searchController(watched, Math.min(CONTROLLER_SEARCH.maxMs, CONTROLLER_SEARCH.factor * pauseMs));
+      } else {
+        pool.moveTo(other);
+        this.#openWatch();
+      }
+    };
+    const timer = environment.timers.after(pauseMs, () => void search());
+    this.#controllerSearch = timer;
+  }
+
+  #endControllerSearch(): void {
+    this.#controllerSearch?.cancel();
+    this.#controllerSearch = undefined;
   }
 
   #armAgeTimer(delayMs: number): void {

@@ -119,12 +119,16 @@ export class NodePool {
     return [...others.slice(start), ...others.slice(0, start)].slice(0, NODES_ASKED_AT_ONCE);
   }
 
-  /** @internal Requests the brokers from other nodes. Resolves with the first response, or undefined if none arrives. */
-  async askOthers(silent: string): Promise<{ address: string; response: v1.GetMetadataResponse } | undefined> {
-    const calls = this.othersThan(silent).map(async (address) => ({
-      address,
-      response: await requestBrokers(this.channel(address), PROBE_MS),
-    }));
+  /** @internal Requests the brokers from other nodes. Resolves with the first usable response, if there is one. */
+  async askOthers(
+    silent: string,
+    isUsable: (response: v1.GetMetadataResponse) => boolean = () => true,
+  ): Promise<{ address: string; response: v1.GetMetadataResponse } | undefined> {
+    const calls = this.othersThan(silent).map(async (address) => {
+      const response = await requestBrokers(this.channel(address), PROBE_MS);
+      if (!isUsable(response)) throw new Error('The response is not usable');
+      return { address, response };
+    });
     return Promise.any(calls).catch(() => undefined);
   }
 

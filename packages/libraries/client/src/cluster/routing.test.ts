@@ -208,3 +208,12 @@ describe('requests to partition leaders', () => {
     expect((await harness.run(pendingOffsets))[0]?.offset).toBe(0);
   });
 });
+
+test('the client sends nothing to a fenced broker that the metadata still shows as the leader', async () => {
+  const { router } = start().client;
+  await produceAndConsume();
+  const broker = router.view.broker(router.leader('t', 0)?.brokerId ?? -1);
+  expect(broker).toMatchObject({ fenced: false });
+  Object.assign(broker ?? {}, { fenced: true });
+  expect(router.leader('t', 0)).toBeUndefined();
+});

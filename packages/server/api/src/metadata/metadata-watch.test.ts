@@ -58,6 +58,15 @@ function watch(...names: string[]): Watching {
 
 const topicNames = (message: Response | undefined) => message?.topics.map(({ name }) => name);
 
+test('a metadata watch reports the loss of the controller once, although the metadata has not changed', () => {
+  const stream = watch();
+  stream.take();
+  Object.assign(source, { controllerId: -1 });
+  watches.controllerChanged();
+  watches.controllerChanged();
+  expect(stream.take()).toMatchObject([{ full: false, controllerId: -1, metadataOffset: source.image.offset }]);
+});
+
 test('a metadata watch sends the full metadata first, and then each change', () => {
   const stream = watch();
   expect(stream.take()).toMatchObject([

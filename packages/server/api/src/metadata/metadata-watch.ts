@@ -79,6 +79,14 @@ export class MetadataWatches implements MetadataPublisher {
     }
   }
 
+  controllerChanged(): void {
+    const message = this.#message(this.source.image);
+    for (const watcher of this.#watchers) {
+      if (watcher.blocked) watcher.hasMissedChanges = true;
+      else if (watcher.controllerId !== message.controllerId) this.#send(watcher, message);
+    }
+  }
+
   /** Ends all streams cleanly and rejects new ones, so that watchers move to another node. */
   stop(): void {
     this.#isStopped = true;

@@ -76,8 +76,8 @@ export function missingTopic(name: string): BarnabasError {
 /** `listener` is the listener that the client connected to. It selects the broker's address. */
 export function brokerMessage(broker: BrokerImage, listener: string): v1.Broker {
   const { host, port } = clientEndpointOf(broker, listener) ?? { host: '', port: 0 };
-  const { id, rack, fenced, inControlledShutdown, decommissioning, machine } = broker;
-  return { id, host, port, rack, fenced, inControlledShutdown, decommissioning, machine };
+  const { id, rack, fenced, inControlledShutdown, decommissioning, machine, epoch } = broker;
+  return { id, host, port, rack, fenced, inControlledShutdown, decommissioning, machine, epoch };
 }
 
 /** Returns all registered brokers, sorted by id. */

@@ -101,6 +101,17 @@ test('the metadata follower follows the metadata log from offset 0, and notifies
   expect(published[1]?.changes.changedTopics.map(({ topic }) => topic.name)).toEqual(['b']);
 });
 
+test('the metadata follower notifies publishers when the active controller changes without a record', async () => {
+  follower.stop();
+  follower = newFollower();
+  const announced: number[] = [];
+  follower.addPublisher({ name: 'ids', publish() {}, controllerChanged: () => announced.push(follower.controllerId) });
+  follower.start();
+  await network.settle();
+  for (const leaderId of [1, 1, -1, 2]) await send(undefined, 'cluster', leaderId);
+  expect(announced).toEqual([1, -1, 2]);
+});
+
 test('the metadata follower skips a duplicate batch, and fails on a gap', async () => {
   await send(records(0, clusterRecord, topicRecord('a')));
   await send(records(0, clusterRecord, topicRecord('a')));

@@ -73,6 +73,7 @@ export class MetadataFollower implements MetadataSource {
   #outage: Timer | undefined;
   #started = false;
   #isStopped = false;
+  #announcedControllerId = -1;
   readonly #publishers: MetadataPublisher[] = [];
   readonly #backoff: Backoff;
   readonly #monitor: ControllerMonitor;
@@ -201,6 +202,7 @@ export class MetadataFollower implements MetadataSource {
     this.options.controllers.updateVoters(message.voters);
     this.#monitor.received(message.leaderId);
     this.#watchLeader(message.leaderId);
+    this.#announceController();
     switch (message.part?.$case) {
       case 'snapshot':
         return this.#loadSnapshot(message.part.snapshot);
@@ -233,7 +235,16 @@ export class MetadataFollower implements MetadataSource {
   /** Enforces MF5. */
   #onLeaderLost(): void {
     const { timers, controllers } = this.options;
-    this.#outage ??= timers.after(LEADERLESS_MS, () => (controllers.isLeaderless = true));
+    this.#outage ??= timers.after(LEADERLESS_MS, () => {
+      controllers.isLeaderless = true;
+      this.#announceController();
+    });
+  }
+
+  #announceController(): void {
+    if (this.controllerId === this.#announcedControllerId) return;
+    this.#announcedControllerId = this.controllerId;
+    for (const publisher of this.#publishers) publisher.controllerChanged?.();
   }
 
   #checkCluster(clusterId: string): void {

@@ -26,7 +26,14 @@ export interface Broker {
   /** The broker is being decommissioned and is assigned no new replicas. */
   decommissioning: boolean;
   /** The machine that the broker runs on (its barnabas.machine); absent if not reported. */
-  machine?: string | undefined;
+  machine?:
+    | string
+    | undefined;
+  /**
+   * The broker epoch, which grows with each restart. Connections from before a change may be dead without a reset.
+   * Absent from earlier releases.
+   */
+  epoch?: number | undefined;
 }
 
 /** A topic. */
@@ -344,6 +351,7 @@ function createBaseBroker(): Broker {
     inControlledShutdown: false,
     decommissioning: false,
     machine: undefined,
+    epoch: undefined,
   };
 }
 
@@ -372,6 +380,9 @@ export const Broker = {
     }
     if (message.machine !== undefined) {
       writer.uint32(66).string(message.machine);
+    }
+    if (message.epoch !== undefined) {
+      writer.uint32(72).int64(message.epoch);
     }
     return writer;
   },
@@ -439,6 +450,13 @@ export const Broker = {
 
           message.machine = reader.string();
           continue;
+        case 9:
+          if (tag !== 72) {
+            break;
+          }
+
+          message.epoch = longToNumber(reader.int64() as Long);
+          continue;
       }
       if ((tag & 7) === 4 || tag === 0) {
         break;
@@ -461,6 +479,7 @@ export const Broker = {
     message.inControlledShutdown = object.inControlledShutdown ?? false;
     message.decommissioning = object.decommissioning ?? false;
     message.machine = object.machine ?? undefined;
+    message.epoch = object.epoch ?? undefined;
     return message;
   },
 };
