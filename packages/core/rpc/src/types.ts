@@ -239,6 +239,8 @@ export interface RunningServer {
   readonly port: number;
   /** Sets the health of one service, or of the whole node with ''. */
   setServing(service: string, serving: boolean): void;
+  /** Asks the current clients to reconnect, and aborts their calls after `graceMs`. New connections are accepted. */
+  closeConnections?(graceMs: number): void;
   /** Rejects new calls, waits up to `graceMs` for running ones, and then aborts them. */
   stop(graceMs: number): Promise<void>;
 }

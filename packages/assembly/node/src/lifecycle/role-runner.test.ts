@@ -52,6 +52,21 @@ test('a node binds the ports of all its roles first, starts the roles in order, 
   expect(journal).toEqual(['bound 2', 'gateway started', 'gateway stopped', 'controller stopped']);
 });
 
+test('a gateway that is not ready asks its clients to reconnect', async () => {
+  let problem: { reason: string } | undefined;
+  const node = runner([setup([], 'gateway', { checkReadiness: async () => problem })]);
+  await node.start();
+  const session = connect(`http://127.0.0.1:${node.addresses.get('gateway')?.port}`);
+  try {
+    await once(session, 'remoteSettings');
+    problem = { reason: 'isolated' };
+    expect((await once(session, 'goaway'))[0]).toBe(0);
+  } finally {
+    session.destroy();
+    await node.stop(0);
+  }
+});
+
 test('no role stops and no port closes until the broker has handed over its partitions', async () => {
   const journal: string[] = [];
   const steps = (name: RoleName): Partial<Role> => ({

@@ -82,6 +82,8 @@ interface BoundRole {
 
 const UNBOUND_ADDRESS: Address = { host: '', port: 0 };
 const READINESS_INTERVAL_MS = 250;
+/** How often an isolated gateway closes its connections, and how long their calls may continue. */
+const ISOLATED_CONNECTION_MS = 5_000;
 
 export class RoleRunner {
   readonly #options: RoleRunnerOptions;
@@ -90,6 +92,7 @@ export class RoleRunner {
   readonly #ready: Deferred<void> = deferred<void>();
   #stopping: Promise<void> | undefined;
   #isDraining = false;
+  #connectionsClosedAtMs = -Infinity;
   #hasBeenReady = false;
   readonly #reachableAtMs: number;
   readonly #problems = new Map<RoleName, NotReady | undefined>();
@@ -183,10 +186,19 @@ export class RoleRunner {
     }
     this.#problems.set(role.name, problem);
     setNodeServing(bound, problem === undefined);
+    if (role.name === 'gateway' && problem !== undefined) this.#closeConnections(bound);
     this.#hasBeenReady ||= this.problem === undefined;
     if (this.#problems.size === setups.length) this.#ready.resolve();
     const check = (): void => void this.#checkReadiness(bound).catch((fault: unknown) => this.#onFault(fault));
     this.#nextChecks.set(role.name, timers.after(READINESS_INTERVAL_MS, check));
+  }
+
+  /** A load balancer stops sending new connections to a gateway that is not ready, but leaves the existing ones there. */
+  #closeConnections({ servers }: BoundRole): void {
+    const nowMs = this.#options.clock.monotonic();
+    if (nowMs - this.#connectionsClosedAtMs < ISOLATED_CONNECTION_MS) return;
+    this.#connectionsClosedAtMs = nowMs;
+    for (const { server } of servers) server.closeConnections?.(ISOLATED_CONNECTION_MS);
   }
 
   async #bind(setup: RoleSetup): Promise<BoundRole> {

@@ -119,6 +119,16 @@ test('a server closes a connection at its maximum age without failing unary call
   expect((await chat.closed)?.errorName).toBe('NETWORK_EXCEPTION');
 });
 
+test('a server that closes its connections ends their streams, and accepts new connections', async () => {
+  const client = await start({});
+  const chat = new StreamRecorder(client.chat());
+  chat.stream.write(record('before'));
+  await chat.until(() => chat.messages.length === 1);
+  server?.closeConnections?.(0);
+  expect((await chat.closed)?.errorName).toBe('NETWORK_EXCEPTION');
+  expect(text(await client.unary(record('after')))).toBe('after');
+});
+
 test('a closing connection still responds to pings, so keepalive does not end its streams', async () => {
   const echoAfterPing = (stream: MessageStream<v1.Record, v1.Record>) =>
     stream.handle({

@@ -166,6 +166,9 @@ export async function serve(options: ServeOptions): Promise<RunningServer> {
   return {
     port,
     setServing: (service, serving) => health.set(service, serving),
+    closeConnections: (graceMs) => {
+      for (const session of sessions) closeSession(session, graceMs);
+    },
     stop: (graceMs) => {
       health.stop();
       return stop(server, sessions, graceMs);
@@ -213,6 +216,12 @@ function serverCredentials(tls: ServerTls | ListenerTls | undefined): ServerCred
   const keys = [{ cert_chain: tls.cert, private_key: tls.key }];
   // oxlint-disable-next-line barnabas/shared-trust -- tuneServer calls applyTrust
   return ServerCredentials.createSsl(tls.ca ?? null, keys, tls.requireClientCertificate ?? false);
+}
+
+function closeSession(session: Http2Session, graceMs: number): void {
+  const timer = systemTimers.after(graceMs, () => session.destroy());
+  session.once('close', () => timer.cancel());
+  session.close();
 }
 
 /** Resolves when all connections are closed. Those still open after `graceMs` are aborted, with a bounded wait. */
