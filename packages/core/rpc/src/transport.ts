@@ -6,13 +6,16 @@ export {
   callerDisconnected,
   cancelledByCaller,
   deadlineExceeded,
+  heartbeatTimeout,
   memoryExhausted,
   unimplementedMethod,
   writesInterrupted,
 } from './call-errors.js';
 export { routesOf } from './dispatch.js';
 export type { DispatchOptions, Route } from './dispatch.js';
-export { hasHeartbeats, MISSED_INTERVALS } from './grpc/heartbeats.js';
+export { ConnectionMonitor } from './grpc/connection-monitor.js';
+export { Dialer } from './grpc/dialer.js';
+export { hasHeartbeats, HEARTBEAT_HEADER, MISSED_INTERVALS } from './grpc/heartbeats.js';
 export { isWriteStream } from './memory/method-classes.js';
 export { encodedCost } from './memory/request-cost.js';
 export { ResponseMemory } from './memory/response-memory.js';

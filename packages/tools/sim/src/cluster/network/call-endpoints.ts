@@ -133,9 +133,11 @@ export class ClientEnd extends SimulatedEnd {
 
 export class ServerEnd extends SimulatedEnd {
   readonly cancellation = new Cancellation();
+  readonly ping?: () => Promise<void>;
 
-  constructor(parts: EndpointOptions) {
+  constructor(parts: EndpointOptions, ping: ((scope: Scope) => Promise<void>) | undefined) {
     super(parts);
+    if (ping !== undefined) this.ping = () => ping(parts.scope);
   }
 
   end(error?: BarnabasError): void {

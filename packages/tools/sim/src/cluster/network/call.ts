@@ -30,7 +30,7 @@ export interface Envelope {
 
 export interface CallOptions {
   readonly client: { readonly name: string; readonly scope: Scope };
-  readonly serverName: string;
+  readonly serverName: () => string;
   readonly pipe: Omit<PipeOptions, 'from' | 'to' | 'what' | 'deliver' | 'onDrained'>;
   readonly onReceive: (envelope: Envelope) => unknown;
   /** Called when a packet reaches the server's machine. Returns the connection's process if it is still listening. */
@@ -39,6 +39,8 @@ export interface CallOptions {
   /** The connection's account with the server's budget. */
   readonly accountAt: (budget: MemoryBudget) => MemoryAccount;
   readonly counters: Counters;
+  /** Implements `MessageStream.ping` for the server, whose scope it gets. */
+  readonly ping: ((scope: Scope) => Promise<void>) | undefined;
   /** Called when this side learns that the connection is dead. */
   readonly onReset: (side: 'client' | 'server') => void;
   readonly onEnded: () => void;
@@ -65,7 +67,9 @@ export class Call {
       ...pipe,
       what,
       from: client.name,
-      to: serverName,
+      get to() {
+        return serverName();
+      },
       deliver: (packet, onConsumed) => this.#atServer(packet, onConsumed),
       onDrained: () => this.client.drained(),
       onAborted: () => this.#cancelWaitingRequest(),
@@ -73,7 +77,9 @@ export class Call {
     this.toClient = new Pipe({
       ...pipe,
       what: `${what} response`,
-      from: serverName,
+      get from() {
+        return serverName();
+      },
       to: client.name,
       deliver: (packet, onConsumed) => this.#atClient(packet, onConsumed),
       onDrained: () => this.server?.drained(),
@@ -123,7 +129,7 @@ export class Call {
 
   #onReceive(message: unknown, isRequest: boolean): unknown {
     const { client, serverName, onReceive } = this.parts;
-    const direction = isRequest ? { from: client.name, to: serverName } : { from: serverName, to: client.name };
+    const direction = isRequest ? { from: client.name, to: serverName() } : { from: serverName(), to: client.name };
     return onReceive({ method: this.call.method.name, ...direction, isRequest, message, call: this });
   }
 
@@ -175,20 +181,23 @@ export class Call {
       return onConsumed();
     }
     const { requestType, responseType } = route.method;
-    const end = new ServerEnd({
-      classify: route.classify,
-      scope,
-      out: this.toClient,
-      incoming: this.toServer,
-      outType: responseType,
-      inType: requestType,
-      onReceive: (message) => this.#onReceive(message, true),
-      onEnded: () => {
-        this.#isServerOver = true;
-        memory.close();
-        this.#finishIfBothEnded();
+    const end = new ServerEnd(
+      {
+        classify: route.classify,
+        scope,
+        out: this.toClient,
+        incoming: this.toServer,
+        outType: responseType,
+        inType: requestType,
+        onReceive: (message) => this.#onReceive(message, true),
+        onEnded: () => {
+          this.#isServerOver = true;
+          memory.close();
+          this.#finishIfBothEnded();
+        },
       },
-    });
+      this.parts.ping,
+    );
     const { accountAt, counters } = this.parts;
     const memory = new CallMemory({
       budget,

@@ -1,26 +1,32 @@
 /**
- * The connection from one process to one address, with the timing of the gRPC transport (GrpcChannel and Dialer). It
- * learns about a machine that has vanished no sooner than the real transport does:
+ * The connection from one process to one address, with the timing of GrpcChannel. It runs the real Dialer and
+ * ConnectionMonitor, and models what grpc-js does around them:
  *
  *   - an idle connection is never probed, and a waiting call is protected by a keepalive of 10 + 20 s
  *   - a stream of the public API fails after three heartbeat intervals of silence, but its connection is kept
- *   - a handshake fails when it is overdue, and calls then fail at once until an attempt in the background succeeds
+ *   - after a failed attempt to connect, calls fail at once until an attempt in the background succeeds
  */
-import type { Timer } from '@barnabas/common';
+import type { Socket } from 'node:net';
+import { messageOf } from '@barnabas/common';
+import type { Clock, Timer } from '@barnabas/common';
 import { BarnabasError } from '@barnabas/protocol';
-import { hasHeartbeats, MISSED_INTERVALS } from '@barnabas/rpc/transport';
+import type { ClientLimits } from '@barnabas/rpc';
+import {
+  ConnectionMonitor,
+  Dialer,
+  hasHeartbeats,
+  HEARTBEAT_HEADER,
+  heartbeatTimeout,
+  MISSED_INTERVALS,
+} from '@barnabas/rpc/transport';
 import type { OutgoingCall } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
-import type { Call } from './call.js';
 import type { ClientEnd } from './call-endpoints.js';
+import type { Call } from './call.js';
 import type { Connection } from './connection.js';
-import type { Links } from './links.js';
+import type { SimulatedSocket } from './socket.js';
 
-/** The `ClientLimits` that affect the timing. */
-export interface ChannelLimits {
-  readonly heartbeatIntervalMs: number;
-  hasAlternative(address: string): boolean;
-}
+export type ChannelLimits = Pick<ClientLimits, 'heartbeatIntervalMs' | 'hasAlternative' | 'alternativesOf'>;
 
 /** Only a controller has an alternative. */
 export const NODE_LIMITS: ChannelLimits = {
@@ -30,9 +36,12 @@ export const NODE_LIMITS: ChannelLimits = {
 
 export interface ChannelPorts {
   readonly scope: Scope;
-  readonly links: Links;
-  /** Resolves the address, and returns a connection that is not established yet. */
-  connect(): Connection;
+  readonly clock: Clock;
+  /** The current IP address of a name. */
+  lookup(name: string): string;
+  dial(address: string): SimulatedSocket;
+  /** Returns a connection that is not established yet. */
+  newConnection(): Connection;
   /** Whether the server cannot respond on the connection. */
   isSilent(connection: Connection): boolean;
 }
@@ -40,9 +49,7 @@ export interface ChannelPorts {
 const KEEPALIVE_TIME_MS = 10_000;
 const KEEPALIVE_TIMEOUT_MS = 20_000;
 const CONNECT_TIMEOUT_MS = 10_000;
-const FIRST_HANDSHAKE_MS = 500;
-const HANDSHAKE_MARGIN_MS = 300;
-const LOOKUP_INTERVAL_MS = 250;
+const PROBE_TIMEOUT_MS = 1_500;
 const MIN_BACKOFF_MS = 100;
 const MAX_BACKOFF_MS = 1_000;
 
@@ -50,74 +57,103 @@ const networkError = (message: string): BarnabasError =>
   new BarnabasError('NETWORK_EXCEPTION', `${message} on the simulated connection`, { status: 'UNAVAILABLE' });
 
 export class Channel {
+  readonly #dialer: Dialer;
   #connection: Connection | undefined;
-  /** The next step of the handshake, the backoff or the keepalive. */
-  #timer: Timer | undefined;
+  #monitor: ConnectionMonitor | undefined;
+  #keepalive: Timer | undefined;
   /** The error of the last attempt to connect, until another one succeeds. */
   #failure: BarnabasError | undefined;
   #backoffMs = MIN_BACKOFF_MS;
-  #overdueMs: number;
   #isPingDue = false;
 
   constructor(
-    address: string,
+    private readonly address: string,
     private readonly limits: ChannelLimits,
     private readonly ports: ChannelPorts,
   ) {
-    this.#overdueMs = limits.hasAlternative(address) ? FIRST_HANDSHAKE_MS : CONNECT_TIMEOUT_MS;
+    this.#dialer = this.#dialerOf(address, CONNECT_TIMEOUT_MS);
   }
 
   open(outgoing: OutgoingCall, request: unknown): ClientEnd {
     if (this.#failure !== undefined) throw this.#failure;
-    const connection = this.#connection?.isUsable === true ? this.#connection : this.#dial(this.#overdueMs);
+    const connection = this.#connection?.isUsable === true ? this.#connection : this.#connect();
     const call = connection.open(outgoing, request);
     if (this.#isPingDue) this.#ping(connection);
-    if (hasHeartbeats(outgoing.name)) this.#expectHeartbeats(connection, call, 0);
+    const intervalMs = Number(outgoing.headers[HEARTBEAT_HEADER] ?? this.limits.heartbeatIntervalMs);
+    if (hasHeartbeats(outgoing.name)) this.#expectHeartbeats(connection, call, intervalMs, 0);
     return call.client;
   }
 
   disconnect(error: BarnabasError): void {
-    const connection = this.#connection;
-    this.#timer?.cancel();
-    [this.#connection, this.#failure] = [undefined, undefined];
-    connection?.breakSide('client', error);
+    this.#connection?.breakSide('client', error);
+    this.#dialer.disconnect(error);
   }
 
-  #dial(timeoutMs: number): Connection {
-    const connection = this.ports.connect();
-    const { links } = this.ports;
-    const { client, serverHost } = connection;
-    const [from, to] = [client.host.name, serverHost.name];
-    const handshakeMs = links.delayMs(from, to, 'handshake') + links.delayMs(to, from, 'handshake');
-    const attempt = (leftMs: number): void => {
-      if (!serverHost.isOff && !links.isCut(from, to) && !links.isCut(to, from)) {
-        if (serverHost.listener === undefined) this.#fail(connection, 'connect ECONNREFUSED');
-        else this.#establish(connection, handshakeMs);
-      } else if (leftMs <= 0) this.#fail(connection, 'connect ETIMEDOUT');
-      else this.#after(Math.min(leftMs, LOOKUP_INTERVAL_MS), 'connects', () => attempt(leftMs - LOOKUP_INTERVAL_MS));
-    };
+  #dialerOf(address: string, connectTimeoutMs: number): Dialer {
+    const { scope, clock, lookup, dial } = this.ports;
+    return new Dialer(
+      address,
+      { ...this.limits, connectTimeoutMs },
+      {
+        timers: scope,
+        nowMs: () => clock.monotonic(),
+        lookup: (name) => Promise.resolve([lookup(name)]),
+        connect: () => dial(address) as unknown as Socket,
+      },
+    );
+  }
+
+  #connect(): Connection {
+    const connection = this.ports.newConnection();
+    this.#monitor?.stop();
+    this.#keepalive?.cancel();
     [this.#connection, this.#isPingDue] = [connection, false];
-    this.#after(handshakeMs, 'connects', () => attempt(timeoutMs - handshakeMs));
+    this.#dialer.connect({ port: 0 }).then(
+      (socket) => this.#onConnected(connection, socket as unknown as SimulatedSocket),
+      (error: unknown) => this.#onFailed(connection, networkError(messageOf(error))),
+    );
     return connection;
   }
 
-  #establish(connection: Connection, handshakeMs: number): void {
+  #onConnected(connection: Connection, socket: SimulatedSocket): void {
+    const { scope, isSilent } = this.ports;
     [this.#failure, this.#backoffMs] = [undefined, MIN_BACKOFF_MS];
-    this.#overdueMs = 2 * handshakeMs + HANDSHAKE_MARGIN_MS;
-    connection.establish();
+    connection.establish(socket.server);
+    const monitored = {
+      /** A server that can respond responds to every ping, so this need not count real bytes. */
+      get bytesRead(): number {
+        return isSilent(connection) ? socket.bytesRead : ++socket.bytesRead;
+      },
+      get hasCalls(): boolean {
+        return connection.hasCalls;
+      },
+      ping(): void {},
+      destroy: () => connection.breakSide('client', networkError('silence')),
+    };
+    this.#monitor = new ConnectionMonitor(monitored, () => this.#canReplace(connection), scope);
     this.#schedulePing(connection);
   }
 
-  #fail(connection: Connection, message: string): void {
-    const failure = networkError(message);
-    this.#failure = failure;
-    this.#after(this.#backoffMs, 'reconnects', () => this.#dial(CONNECT_TIMEOUT_MS));
-    this.#backoffMs = Math.min(MAX_BACKOFF_MS, 2 * this.#backoffMs);
+  #onFailed(connection: Connection, failure: BarnabasError): void {
     connection.breakSide('client', failure);
+    // A call has started another attempt since `disconnect`.
+    if (this.#connection !== connection) return;
+    this.#failure = failure;
+    this.ports.scope.after(this.#backoffMs, () => this.#connect(), 'reconnects');
+    this.#backoffMs = Math.min(MAX_BACKOFF_MS, 2 * this.#backoffMs);
+  }
+
+  #canReplace(connection: Connection): Promise<boolean> {
+    const addresses = connection.isUsable ? [this.address, ...(this.limits.alternativesOf?.(this.address) ?? [])] : [];
+    const probes = addresses.map((address) => this.#dialerOf(address, PROBE_TIMEOUT_MS).connect({ port: 0 }));
+    return Promise.any(probes).then(
+      () => true,
+      () => false,
+    );
   }
 
   #schedulePing(connection: Connection): void {
-    this.#after(KEEPALIVE_TIME_MS, 'keepalive', () => this.#ping(connection));
+    this.#keepalive = this.ports.scope.after(KEEPALIVE_TIME_MS, () => this.#ping(connection), 'keepalive');
   }
 
   /** On an idle connection, the ping waits for the next call. */
@@ -125,25 +161,21 @@ export class Channel {
     this.#isPingDue = !connection.hasCalls;
     if (this.#isPingDue) return;
     if (!this.ports.isSilent(connection)) return this.#schedulePing(connection);
-    this.#after(KEEPALIVE_TIMEOUT_MS, 'keepalive', () => {
+    const onTimeout = (): void => {
       if (this.ports.isSilent(connection)) connection.breakSide('client', networkError('keepalive timeout'));
       else this.#schedulePing(connection);
-    });
+    };
+    this.#keepalive = this.ports.scope.after(KEEPALIVE_TIMEOUT_MS, onTimeout, 'keepalive');
   }
 
   /** Counts half intervals, as HeartbeatTimer does. The heartbeats themselves are not sent. */
-  #expectHeartbeats(connection: Connection, call: Call, silentTicks: number): void {
+  #expectHeartbeats(connection: Connection, call: Call, intervalMs: number, silentTicks: number): void {
     const tick = (): void => {
       if (call.isClientOver) return;
-      if (!this.ports.isSilent(connection)) this.#expectHeartbeats(connection, call, 0);
-      else if (silentTicks < 2 * MISSED_INTERVALS) this.#expectHeartbeats(connection, call, silentTicks + 1);
-      else call.client.abortStream(networkError('no heartbeat'));
+      const ticks = this.ports.isSilent(connection) ? silentTicks + 1 : 0;
+      if (ticks <= 2 * MISSED_INTERVALS) this.#expectHeartbeats(connection, call, intervalMs, ticks);
+      else call.client.abortStream(heartbeatTimeout(MISSED_INTERVALS * intervalMs));
     };
-    this.ports.scope.after(this.limits.heartbeatIntervalMs / 2, tick, 'expects a heartbeat');
-  }
-
-  #after(ms: number, what: string, run: () => void): void {
-    this.#timer?.cancel();
-    this.#timer = this.ports.scope.after(ms, run, what);
+    this.ports.scope.after(intervalMs / 2, tick, 'expects a heartbeat');
   }
 }

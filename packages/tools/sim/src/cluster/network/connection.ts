@@ -31,8 +31,9 @@ export class Connection {
 
   constructor(
     readonly client: { readonly host: Host; readonly scope: Scope },
-    readonly serverHost: Host,
-    private readonly parts: Pick<CallOptions, 'pipe' | 'onReceive' | 'counters'>,
+    /** Behind a name that balances connections, the handshake replaces it. */
+    public serverHost: Host,
+    private readonly parts: Pick<CallOptions, 'pipe' | 'onReceive' | 'counters' | 'ping'>,
     /** Called when data is sent to a machine without power, so that the connection will never get a response. */
     private readonly onLost: () => void,
   ) {}
@@ -48,8 +49,8 @@ export class Connection {
   }
 
   /** Completes the handshake. Calls wait until then. */
-  establish(): void {
-    this.#address = this.serverHost.address;
+  establish(serverHost: Host): void {
+    [this.serverHost, this.#address] = [serverHost, serverHost.address];
     for (const call of this.#calls) call.toServer.resume();
   }
 
@@ -75,7 +76,7 @@ export class Connection {
     const parts: CallOptions = {
       ...this.parts,
       client: { name: host.name, scope },
-      serverName: this.serverHost.name,
+      serverName: () => this.serverHost.name,
       atServer: () => this.#atServer(),
       atClient: () => !this.#broken.has('client') && !scope.isOver,
       accountAt: (budget) => this.#accountAt(budget),

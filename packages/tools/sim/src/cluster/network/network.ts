@@ -8,7 +8,7 @@ import { present } from '@barnabas/common';
 import type { Logger, MemoryBudget } from '@barnabas/common';
 import type { BarnabasError } from '@barnabas/protocol';
 import type { ServiceRegistration } from '@barnabas/rpc';
-import { cancelledByCaller, routesOf } from '@barnabas/rpc/transport';
+import { callerDisconnected, cancelledByCaller, routesOf } from '@barnabas/rpc/transport';
 import type { OutgoingCall, StreamEnd, Transport, TransportFinder } from '@barnabas/rpc/transport';
 import type { Scope } from '../../kernel/scheduler.js';
 import type { Simulation } from '../../kernel/simulation.js';
@@ -20,6 +20,7 @@ import type { ExitKind, Side } from './connection.js';
 import { Host } from './host.js';
 import { Links } from './links.js';
 import type { LinkPlan } from './links.js';
+import { SimulatedSocket } from './socket.js';
 
 export interface NetworkPlan extends LinkPlan {
   /** The minimum and maximum time for a side to detect that its peer is unreachable. */
@@ -28,6 +29,8 @@ export interface NetworkPlan extends LinkPlan {
   readonly hasGrpcTimeouts?: boolean;
   readonly fullAtBytes: number;
 }
+
+const RETRANSMISSION_MS = 200;
 
 export class Network {
   readonly links: Links;
@@ -126,11 +129,13 @@ export class Network {
   #channel(host: Host, scope: Scope, address: string, limits: ChannelLimits): Pick<Channel, 'open' | 'disconnect'> {
     const name = hostOf(address);
     if (this.plan.hasGrpcTimeouts === true) {
-      const resolve = (): Host => this.sim.rng.pick(this.services.get(name) ?? [this.host(name)]);
+      const resolve = (name: string): Host => this.sim.rng.pick(this.services.get(name) ?? [this.host(name)]);
       return new Channel(address, limits, {
         scope,
-        links: this.links,
-        connect: () => this.#connect(host, scope, resolve()),
+        clock: this.sim.scheduler.clock(),
+        lookup: (name) => `${name}#${this.host(name).address}`,
+        dial: (address) => new SimulatedSocket({ host, scope }, resolve(hostOf(address)), this.links),
+        newConnection: () => this.#connect(host, scope, this.host(name)),
         isSilent: (connection) => this.#isSilent(connection, 'client'),
       });
     }
@@ -139,7 +144,7 @@ export class Network {
       this.#connections.find((one) => one.client.scope === scope && one.serverHost === serverHost && one.isUsable);
     const connect = (): Connection => {
       const connection = this.#connect(host, scope, serverHost);
-      connection.establish();
+      connection.establish(serverHost);
       this.#watch(connection, 'client');
       return connection;
     };
@@ -155,11 +160,23 @@ export class Network {
     const connection: Connection = new Connection(
       { host, scope },
       serverHost,
-      { pipe, onReceive, counters: sim.counters },
+      {
+        pipe,
+        onReceive,
+        counters: sim.counters,
+        ping: plan.hasGrpcTimeouts === true ? (at) => this.#ping(connection, at) : undefined,
+      },
       () => this.#watch(connection, 'client'),
     );
     this.#connections.push(connection);
     return connection;
+  }
+
+  async #ping(connection: Connection, server: Scope): Promise<void> {
+    while (this.#isSilent(connection, 'server')) {
+      if (connection.isBroken('server')) throw callerDisconnected();
+      await server.delay(RETRANSMISSION_MS, 'retransmits a ping');
+    }
   }
 
   #onProcessDied(connection: Connection, side: Side, death: ExitKind): void {
