@@ -229,6 +229,7 @@ const background = {
   ...simulation('mirrors', 6, 60),
   ...simulation('applications', 6, 60),
   ...simulation('calls', 6, 60),
+  ...simulation('machines', 5, 40),
   ...simulation('raft', 60, 300, 1001),
   ...simulation('broker', 40, 100),
   model: { run: 'suite model' },

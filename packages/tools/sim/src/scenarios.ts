@@ -9,6 +9,7 @@ import { gatewaysScenario } from './gateways/scenario.js';
 import { groupsScenario } from './groups/scenario.js';
 import { healingScenario, largeScenario } from './healing/scenario.js';
 import type { Scenario } from './kernel/report.js';
+import { machinesScenario } from './machines/scenario.js';
 import { mirrorsScenario } from './mirrors/scenario.js';
 import { queuesScenario } from './queues/scenario.js';
 import { raftScenario } from './raft/scenario.js';
@@ -32,5 +33,6 @@ export const SCENARIOS: readonly Scenario[] = [
   mirrorsScenario,
   applicationsScenario,
   callsScenario,
+  machinesScenario,
   largeScenario,
 ];

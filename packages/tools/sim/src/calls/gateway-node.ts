@@ -18,9 +18,9 @@ import type { Order, Response } from './service.js';
 import type { TargetServer } from './target-server.js';
 
 interface CallsEnvironment extends ClusterEnvironment {
-  readonly injected: CallBug;
-  readonly ledger: Ledger;
-  readonly server: TargetServer;
+  readonly injected: Pick<CallBug, 'target' | 'entrance'>;
+  readonly ledger: Pick<Ledger, 'entered'>;
+  readonly server: Pick<TargetServer, 'connect'>;
 }
 
 export class CallGateway extends RoleNode {
@@ -60,8 +60,9 @@ export class CallGateway extends RoleNode {
           (parts) => new PushRunner({ ...parts, openTarget }),
         ),
     ];
+    const voters = Array.from({ length: plan.controllers }, (_, index) => `${index + 1}@controller-${index + 1}:7800`);
     const config = gatewayConfig.parse({
-      'controller.quorum.voters': '1@controller-1:7800',
+      'controller.quorum.voters': voters.join(','),
       'request.timeout.ms': plan.brokerConfig['request.timeout.ms'],
       'linger.ms': rng.pick([0, 5]),
     });
