@@ -12,6 +12,8 @@ export function issueCertificate(namespace: Namespace): { readonly ca: string; r
   const authority = makeAuthority({ commonName: randomUUID(), days: 90 });
   const hosts = [RELEASE, RESTORED_RELEASE]
     .flatMap((name) => [`*.${name}-broker`, `*.${name}-controller`, `${name}-gateway`, `${name}-connect`])
+    // The Services of probes.ts.
+    .concat(`${RELEASE}-surviving`, `${RELEASE}-lost`)
     .map((host) => `${host}.${namespace.name}.svc.cluster.local`);
   return { ca: authority.certificate, node: makeCertificate({ commonName: 'node', hosts, days: 90 }, authority) };
 }

@@ -12,6 +12,8 @@ export interface Tools {
   readonly helm: string;
   /** The directory for logs. */
   readonly directory: string;
+  /** The node for the clients' pods. Default: any. */
+  readonly clientNode?: string | undefined;
 }
 
 const OWNER_LABEL = 'barnabas.internal/suite';
@@ -70,16 +72,29 @@ export class Namespace {
   }
 
   helm(...args: readonly string[]): Promise<string> {
-    return this.#run(this.tools.helm, args, '');
+    return this.#run(this.tools.helm, args, '', this.#flags);
   }
 
   kubectl(...args: readonly string[]): Promise<string> {
-    return this.#run('kubectl', args, '');
+    return this.pipe('', ...args);
   }
 
   /** Runs kubectl with the given standard input. */
   pipe(input: string, ...args: readonly string[]): Promise<string> {
-    return this.#run('kubectl', args, input);
+    return this.#run('kubectl', args, input, this.#flags);
+  }
+
+  /** Runs shell commands, in which kubectl uses the suite's kubeconfig. Fails at the first that fails. */
+  shell(commands: string, variables: Readonly<Record<string, string>>): Promise<string> {
+    const assignments = Object.entries({ KUBECONFIG: this.tools.kubeconfig, ...variables }).map((pair) =>
+      pair.join('='),
+    );
+    return this.#run('env', [...assignments, 'sh', '-euc', commands], '');
+  }
+
+  /** Accepts that the containers of these pods were restarted. */
+  forgetRestarts(pods: readonly string[]): void {
+    this.restarts.push(...this.restarts.splice(0).filter((pod) => !pods.includes(pod)));
   }
 
   /** Starts a kubectl command that keeps running. */
@@ -118,12 +133,12 @@ export class Namespace {
     return names.split(' ').filter(Boolean);
   }
 
-  #run(program: string, args: readonly string[], input: string): Promise<string> {
+  #run(program: string, args: readonly string[], input: string, flags: readonly string[] = []): Promise<string> {
     const command = `${path.basename(program)} ${args.join(' ')}`;
     fs.appendFileSync(path.join(this.directory, 'commands.log'), `${new Date().toISOString()} ${command}\n`);
     return new Promise((resolve, reject) => {
       const options = { cwd: repository, env, maxBuffer: 1 << 28, timeout: COMMAND_TIMEOUT_MS };
-      const child = execFile(program, [...this.#flags, ...args], options, (error, stdout, stderr) => {
+      const child = execFile(program, [...flags, ...args], options, (error, stdout, stderr) => {
         if (error === null) resolve(stdout);
         else reject(new Error(`${command} failed (${error.code ?? error.signal}):\n${stdout}${stderr}`));
       });

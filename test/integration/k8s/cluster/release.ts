@@ -55,6 +55,12 @@ export class Release {
     return this.namespace.names('pods', this.selector(roles));
   }
 
+  async podsOn(node: string, roles?: string): Promise<readonly string[]> {
+    const filters = ['-l', this.selector(roles), '--field-selector', `spec.nodeName=${node}`];
+    const names = await this.namespace.kubectl('get', 'pods', ...filters, '-o', 'jsonpath={.items[*].metadata.name}');
+    return names.split(' ').filter(Boolean);
+  }
+
   async pod(role: string): Promise<string> {
     const [pod] = await this.pods(role);
     if (pod === undefined) throw new Error(`Release ${this.name} has no ${role} pod`);

@@ -7,16 +7,17 @@
  *
  * Files in this folder may import only each other and the packages in the image.
  */
-import http from 'node:http';
 import net from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BarnabasClient } from '@barnabas/client';
-import type { ConsumerRecord } from '@barnabas/client';
+import type { BarnabasClient, ConsumerRecord } from '@barnabas/client';
+import { connect, serveReports } from './connection.js';
 import { Ledger } from './ledger.js';
 import type { StoredRecord } from './ledger.js';
 
 export interface LoadReport {
   readonly problems: string[];
+  /** The errors of new connections to the gateways' Service. */
+  readonly connectionErrors: string[];
   /** The time from sending to acknowledgement, for each write. */
   readonly latenciesMs: number[];
   /** The longest time between two acknowledgements of one partition. It includes the interval between writes. */
@@ -25,13 +26,20 @@ export interface LoadReport {
   deliveryMs: number;
 }
 
-const { GATEWAY = '', PASSWORD = '', PREFIX = '', CONTROL_PORT = '' } = process.env;
+const { GATEWAY = '', PREFIX = '' } = process.env;
 const PARTITIONS = [0, 1, 2];
 const WRITE_INTERVAL_MS = Number(process.env['WRITE_INTERVAL_MS']);
 const CHECK_TIMEOUT_MS = 120_000;
+const CONNECT_TIMEOUT_MS = 10_000;
 const LOGGED_DELAY_MS = 1_000;
 
-const emptyReport = (): LoadReport => ({ problems: [], latenciesMs: [], pauseMs: 0, deliveryMs: 0 });
+const emptyReport = (): LoadReport => ({
+  problems: [],
+  connectionErrors: [],
+  latenciesMs: [],
+  pauseMs: 0,
+  deliveryMs: 0,
+});
 const now = (): number => Math.round(performance.now());
 const parse = ({ value }: Pick<ConsumerRecord, 'value'>) =>
   JSON.parse(String(value)) as { sequence: number; sentMs: number };
@@ -44,17 +52,6 @@ const partitions: { topic: string; partition: number; ledger: Ledger; covered: n
 function fail(problem: string): void {
   console.log(problem);
   report.problems.push(problem);
-}
-
-function connect(host: string, options: { route?: 'bootstrap' } = {}): BarnabasClient {
-  const security = {
-    'security.protocol': 'SASL_SSL',
-    'ssl.truststore.location': '/etc/trust/ca.crt',
-    'sasl.mechanism': 'SCRAM-SHA-512',
-    'sasl.username': 'load',
-    'sasl.password': PASSWORD,
-  };
-  return new BarnabasClient({ bootstrap: `${host}:7600`, security, ...options });
 }
 
 /** Writes to every partition at a fixed rate, without waiting for responses. Returns the handler for deliveries. */
@@ -98,8 +95,12 @@ async function startGroup(client: BarnabasClient, topic: string): Promise<void> 
 
 /** The client library would retry a refused connection, and so hide a gateway that stops too early. */
 function probeService(): void {
-  const socket = net.connect({ host: `${GATEWAY}.`, port: 7600 }, () => socket.destroy());
-  socket.on('error', (error) => fail(`A connection to the gateways failed: ${String(error)}`));
+  const socket = net.connect({ host: `${GATEWAY}.`, port: 7600, timeout: CONNECT_TIMEOUT_MS }, () => socket.destroy());
+  socket.on('timeout', () => socket.destroy(new Error(`no response within ${CONNECT_TIMEOUT_MS} ms`)));
+  socket.on('error', (error) => {
+    console.log(`A connection to the gateways failed: ${String(error)}`);
+    report.connectionErrors.push(String(error));
+  });
 }
 
 async function readLog(client: BarnabasClient, topic: string, partition: number): Promise<readonly StoredRecord[]> {
@@ -156,15 +157,10 @@ async function main(): Promise<void> {
   worker.done.catch((error: unknown) => fail(`The queue worker failed: ${String(error)}`));
   setInterval(probeService, WRITE_INTERVAL_MS);
   while (partitions.some(({ ledger }) => ledger.sent === 0)) await sleep(WRITE_INTERVAL_MS);
-  const server = http.createServer((request, response) => {
-    const host = new URL(request.url ?? '', 'http://localhost').searchParams.get('host');
-    const result: Promise<unknown> = host === null ? takeReport() : checkLogs(host);
-    result.then(
-      (body) => response.end(JSON.stringify(body)),
-      (error: unknown) => response.writeHead(500).end(String(error)),
-    );
+  serveReports((query) => {
+    const host = query.get('host');
+    return host === null ? takeReport() : checkLogs(host);
   });
-  server.listen(Number(CONTROL_PORT), '127.0.0.1', () => console.log('The load is running'));
 }
 
 void main();
