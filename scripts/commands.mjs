@@ -26,7 +26,8 @@ function* withoutNamespace(page) {
   for (const { text, line, language } of blocksOf(page)) {
     if (language === undefined) continue;
     for (const match of text.matchAll(/\b(?:kubectl|helm) (?:.*\\\n)*.*/g)) {
-      const isClusterWide = /^kubectl create namespace|^helm (package|lint|template)/.test(match[0]);
+      const isClusterWide =
+        /^kubectl (create namespace|delete node|drain|uncordon) |^helm (package|lint|template)/.test(match[0]);
       if (isClusterWide || / (-n|--namespace|-A)\b/.test(match[0])) continue;
       yield { line: line + text.slice(0, match.index).split('\n').length - 1, command: match[0] };
     }
