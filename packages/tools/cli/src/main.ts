@@ -148,11 +148,16 @@ function createContext(
       return target().security;
     },
     note,
-    async withClient(use, { bootstrap = target().bootstrap, graceMs = GRACE_MS, ...more } = {}) {
+    async withClient(use, { bootstrap = target().bootstrap, graceMs = GRACE_MS, connectTimeoutMs, ...more } = {}) {
       const { interrupted } = terminal;
       const paint = painter(terminal.stderrIsTerminal, terminal.environment);
       const warn = (line: string) => note(`${paint('yellow', 'warning:')} ${line}`);
-      if (connect === undefined) await assertReachable(bootstrap, isTls(target()), { onWaiting: warn, interrupted });
+      if (connect === undefined)
+        await assertReachable(bootstrap, isTls(target()), {
+          onWaiting: warn,
+          interrupted,
+          timeoutMs: connectTimeoutMs,
+        });
       const { createClient, warningEnvironment } = await import('./connection/load-client.js');
       const environment = warningEnvironment(warn);
       const { clientId, security } = target();

@@ -4,7 +4,9 @@ import { createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { BarnabasError } from '@barnabas/protocol';
+import { reach } from '../commands/doctor/machine.js';
 import { explain } from '../terminal/errors.js';
+import { run } from '../test-kit/captured-terminal.js';
 import { assertReachable, probeNode } from './reachability.js';
 
 afterEach(() => jest.restoreAllMocks());
@@ -33,7 +35,7 @@ test('a probe closes its session outside the callbacks of HTTP/2, where a reset 
 });
 
 describe('an address whose connections are silent', () => {
-  const node = http2.createServer();
+  const node = http2.createServer((_, response) => response.end());
   const sockets: Socket[] = [];
   const service = createServer((socket) => sockets.push(socket.on('error', () => {})));
   let address: string;
@@ -84,6 +86,34 @@ describe('an address whose connections are silent', () => {
     jest.advanceTimersByTime(2_000);
 
     expect(await failure).toMatch(/^Cannot connect to \S+ within 60 s \(.*\)\. Check the network /);
+  });
+
+  test('does not keep a shell that completes a name waiting', async () => {
+    const completed = run(['completion-words', '--', '--bootstrap', address, 'topics', 'describe', '']);
+    await once(service, 'connection');
+    await awaitAttempts(1);
+    jest.advanceTimersByTime(1_000);
+
+    expect(await completed).toMatchObject({ code: 0, out: '', err: '' });
+  });
+
+  test('is no problem for doctor if a later connection reaches another gateway', async () => {
+    const reached = reach({ name: 'the bootstrap address', address });
+    await once(service, 'connection');
+    await awaitAttempts(3);
+    node.emit('connection', sockets[3]);
+
+    expect(await reached).toMatchObject({ problem: undefined });
+  });
+
+  test('makes doctor advise checking the network, instead of starting a node', async () => {
+    const result = run(['doctor', '--bootstrap', address]);
+    while (sockets.length < 2) await once(service, 'connection');
+    jest.advanceTimersByTime(60_000);
+
+    const { code, out } = await result;
+    expect([code, out]).toEqual([1, expect.stringContaining('\n  check the network and the machines behind')]);
+    expect(out).not.toContain('barnabas start');
   });
 
   test('is no longer tried after an interruption', async () => {

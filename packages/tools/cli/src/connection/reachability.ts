@@ -28,25 +28,30 @@ export interface ReachabilityOptions {
   /** Called once, if no address has responded after the first attempts. */
   readonly onWaiting?: (message: string) => void;
   readonly interrupted?: AbortSignal;
+  /** How long a silent address is retried. Default: 60,000. */
+  readonly timeoutMs?: number | undefined;
 }
+
+/** The address neither accepts nor refuses connections, so starting a node is unlikely to help. */
+export class SilentAddressError extends CliError {}
 
 /** Throws unless a node responds at one of the addresses. With TLS, checks only that something is listening. */
 export async function assertReachable(
   bootstrap: readonly string[],
   isTls = false,
-  { onWaiting, interrupted = new AbortController().signal }: ReachabilityOptions = {},
+  { onWaiting, interrupted = new AbortController().signal, timeoutMs = TOTAL_TIMEOUT_MS }: ReachabilityOptions = {},
 ): Promise<void> {
-  const [addresses, seconds] = [bootstrap.join(','), TOTAL_TIMEOUT_MS / 1000];
+  const [addresses, seconds] = [bootstrap.join(','), timeoutMs / 1000];
   const finished = new AbortController();
-  const { signal } = finished;
-  // Every open attempt listens to it.
-  setMaxListeners(0, signal);
+  setMaxListeners(0, finished.signal);
   const waiting = `${addresses} has not responded yet; retrying for up to ${seconds} s`;
   const notice = setTimeout(() => onWaiting?.(waiting), CONNECT_TIMEOUT_MS);
-  const attempt = (address: string): Promise<void> =>
+  const attempt = (address: string, signal: AbortSignal): Promise<void> =>
     isTls ? assertListening(address, signal) : withSession(address, () => Promise.resolve(), signal);
   try {
-    const attempts = bootstrap.map((address) => repeatWhileSilent(() => attempt(address), signal));
+    const attempts = bootstrap.map((address) =>
+      repeatWhileSilent((signal) => attempt(address, signal), timeoutMs, finished.signal),
+    );
     await interruptible(Promise.any(attempts), interrupted, 0);
   } catch (error) {
     if (error instanceof CliError) throw error;
@@ -57,6 +62,7 @@ export async function assertReachable(
       text = `The server at ${addresses} does not respond like a Barnabas node. Specify the gRPC port of a gateway or broker with --bootstrap host:port. For TLS, use a --profile with security.protocol.`;
     } else if (silence !== undefined) {
       text = `Cannot connect to ${addresses} within ${seconds} s (${silence}). Check the network and the machines behind that address, or specify the gRPC port of another gateway with --bootstrap host:port.`;
+      throw new SilentAddressError(text, undefined, 'NETWORK_EXCEPTION');
     }
     throw new CliError(text, undefined, 'NETWORK_EXCEPTION');
   } finally {
@@ -66,23 +72,33 @@ export async function assertReachable(
 }
 
 /** Starts attempts until one has a result other than silence. Earlier ones stay open, so a busy node can still respond. */
-function repeatWhileSilent(attempt: () => Promise<void>, signal: AbortSignal): Promise<void> {
+export function repeatWhileSilent<T>(
+  attempt: (ended: AbortSignal) => Promise<T>,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<T> {
   const timers: NodeJS.Timeout[] = [];
-  return new Promise<void>((resolve, reject) => {
+  const ended = new AbortController();
+  // Every open attempt listens to it.
+  setMaxListeners(0, ended.signal);
+  return new Promise<T>((resolve, reject) => {
     let last: Error = failure('ETIMEDOUT');
     const start = (): void => {
-      attempt().then(resolve, (error: NodeJS.ErrnoException) => {
+      attempt(ended.signal).then(resolve, (error: NodeJS.ErrnoException) => {
         last = error;
         if (!SILENCE.includes(error.code)) reject(error);
       });
     };
     timers.push(
-      setTimeout(() => reject(last), TOTAL_TIMEOUT_MS),
+      setTimeout(() => reject(last), timeoutMs),
       setInterval(start, ATTEMPT_INTERVAL_MS),
     );
-    signal.addEventListener('abort', () => reject(last));
+    signal?.addEventListener('abort', () => reject(last));
     start();
-  }).finally(() => timers.forEach(clearTimeout));
+  }).finally(() => {
+    timers.forEach(clearTimeout);
+    ended.abort();
+  });
 }
 
 function failure(code: string): Error {
@@ -95,7 +111,7 @@ export interface ProbeResult {
 }
 
 /** Sends a probe request to check that a node responds and to read its clock. Rejects with an error that has a code. */
-export function probeNode(address: string): Promise<ProbeResult> {
+export function probeNode(address: string, signal?: AbortSignal): Promise<ProbeResult> {
   return withSession(
     address,
     (session) =>
@@ -114,6 +130,7 @@ export function probeNode(address: string): Promise<ProbeResult> {
         // An empty, uncompressed message.
         request.end(Buffer.alloc(5));
       }),
+    signal,
   );
 }
 

@@ -10,6 +10,8 @@ interface WithClientOptions {
   readonly bootstrap?: readonly string[];
   /** Time for the command to finish after Ctrl-C, in milliseconds. Default: 1,000. */
   readonly graceMs?: number;
+  /** How long a silent bootstrap address is retried, in milliseconds. Default: 60,000. */
+  readonly connectTimeoutMs?: number;
   /** The timeout of each call, including retries. Defaults to the client's default. */
   readonly defaultApiTimeoutMs?: number;
 }

@@ -48,7 +48,10 @@ async function namesOf(
       ? context.bootstrap
       : targetOf({ bootstrap: [], bootstrapSource: 'default', profile, environment }).bootstrap;
   const place = bootstrap === undefined ? own : parseBootstrap(bootstrap);
-  return context.withClient((client) => fetchNames(client, wanted), { bootstrap: place });
+  return context.withClient((client) => fetchNames(client, wanted), {
+    bootstrap: place,
+    connectTimeoutMs: LOOKUP_TIMEOUT_MS,
+  });
 }
 
 async function namesOfReference(): Promise<readonly string[]> {

@@ -4,6 +4,7 @@
 import { diagnose, faultToleranceOf, healthStatusOf, summaryFacts } from '@barnabas/client/health';
 import type { ClusterFacts, Finding, Note } from '@barnabas/client/health';
 import { formatBytes } from '@barnabas/common/quantities';
+import { SilentAddressError } from '../../connection/reachability.js';
 import type { Action, CommandContext } from '../../context/command-context.js';
 import { CliError, EXIT_FAILED, EXIT_OK } from '../../terminal/errors.js';
 import { checkConfiguration } from './configuration.js';
@@ -37,11 +38,18 @@ export const doctor: Action<DoctorFlags> = async (context, _args, { dataDir }) =
     },
   ];
   const addresses = context.bootstrap.map((address): NodeAddress => ({ name: 'the bootstrap address', address }));
-  checkResults.push(await checkConnectivity(context, 'bootstrap', addresses));
-  const facts = await factsOf(context);
+  const [connectivity, facts] = await Promise.all([
+    checkConnectivity(context, 'bootstrap', addresses),
+    factsOf(context),
+  ]);
+  checkResults.push(connectivity);
   if (facts instanceof Error) {
-    const advice = 'start a node with "barnabas start", or specify another address with --bootstrap host:port';
-    const text = `cannot query the cluster: ${facts.message}`;
+    const remedy =
+      facts instanceof SilentAddressError
+        ? 'check the network and the machines behind that address'
+        : 'start a node with "barnabas start"';
+    const advice = `${remedy}, or specify another address with --bootstrap host:port`;
+    const text = `cannot query the cluster: ${facts instanceof CliError ? facts.message.split(': ')[0] : facts.message}`;
     checkResults.push({
       name: 'cluster',
       okMessage: '',
@@ -103,7 +111,9 @@ async function checkConnectivity(
 /** Returns no addresses if the cluster does not respond, which the findings about its nodes already report. */
 async function servingAddresses(context: CommandContext): Promise<readonly string[]> {
   const { brokers } = await context
-    .withClient((client) => client.admin().describeCluster({ timeoutMs: RECHECK_TIMEOUT_MS }))
+    .withClient((client) => client.admin().describeCluster({ timeoutMs: RECHECK_TIMEOUT_MS }), {
+      connectTimeoutMs: RECHECK_TIMEOUT_MS,
+    })
     .catch(() => ({ brokers: [] }));
   return brokers.filter(({ fenced }) => !fenced).map(({ address }) => address);
 }
@@ -114,7 +124,7 @@ async function factsOf(context: CommandContext): Promise<ClusterFacts | Error> {
     return await context.withClient((client) => summaryFacts(client.admin()));
   } catch (error) {
     if (context.terminal.interrupted.aborted || !(error instanceof Error)) throw error;
-    return error instanceof CliError ? new Error(error.message.split(': ')[0]) : error;
+    return error;
   }
 }
 

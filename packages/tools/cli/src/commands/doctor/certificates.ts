@@ -18,7 +18,7 @@ const CONNECT_TIMEOUT_MS = 5_000;
 const MIN_VALIDITY_DAYS = 14;
 
 /** Fetches a server's certificate without verifying its CA, which clients do. Rejects with an error that has a code. */
-export function certificateOf(address: string): Promise<PresentedCertificate> {
+export function certificateOf(address: string, signal?: AbortSignal): Promise<PresentedCertificate> {
   const index = address.lastIndexOf(':');
   const host = address.slice(0, index).replace(/^\[(.*)\]$/, '$1');
   const servername = isIP(host) === 0 ? { servername: host } : {};
@@ -32,6 +32,7 @@ export function certificateOf(address: string): Promise<PresentedCertificate> {
     socket.setTimeout(CONNECT_TIMEOUT_MS, () =>
       end(() => reject(Object.assign(new Error('no response'), { code: 'ETIMEDOUT' }))),
     );
+    signal?.addEventListener('abort', () => end(() => reject(signal.reason as Error)));
     socket.once('error', (error) => end(() => reject(error)));
     socket.once('secureConnect', () => {
       const shown = socket.getPeerCertificate(true);

@@ -5,7 +5,7 @@ import { statfs } from 'node:fs/promises';
 import path from 'node:path';
 import type { Finding } from '@barnabas/client/health';
 import { formatBytes } from '@barnabas/common/quantities';
-import { probeNode } from '../../connection/reachability.js';
+import { probeNode, repeatWhileSilent } from '../../connection/reachability.js';
 import { certificateOf, checkCertificate } from './certificates.js';
 import type { PresentedCertificate } from './certificates.js';
 
@@ -29,6 +29,9 @@ export interface ReachedNode extends NodeAddress {
   readonly clockMs: readonly [from: number, to: number] | undefined;
 }
 
+/** A silent address is retried for this long, because a load balancer may send some connections to a lost machine. */
+const REACH_TIMEOUT_MS = 10_000;
+
 /** With TLS, fetches the node's certificate instead of reading its clock. */
 export async function reach(place: NodeAddress, isTls = false): Promise<ReachedNode> {
   const host = place.address.slice(0, place.address.lastIndexOf(':')).replace(/^\[(.*)\]$/, '$1');
@@ -41,19 +44,18 @@ export async function reach(place: NodeAddress, isTls = false): Promise<ReachedN
   } catch (error) {
     return unreachableNode('name', error);
   }
-  const before = Date.now();
-  try {
+  const probe = async (signal: AbortSignal): Promise<ReachedNode> => {
+    const before = Date.now();
     if (isTls) {
-      const certificate = await certificateOf(place.address);
+      const certificate = await certificateOf(place.address, signal);
       return { ...place, problem: undefined, code: undefined, certificate, clockMs: undefined };
     }
-    const { dateMs } = await probeNode(place.address);
+    const { dateMs } = await probeNode(place.address, signal);
     // The date is truncated to the second, and was generated between the request and the response.
     const clockMs = dateMs === undefined ? undefined : ([dateMs - Date.now(), dateMs + 1_000 - before] as const);
     return { ...place, problem: undefined, code: undefined, clockMs };
-  } catch (error) {
-    return unreachableNode('connection', error);
-  }
+  };
+  return repeatWhileSilent(probe, REACH_TIMEOUT_MS).catch((error: unknown) => unreachableNode('connection', error));
 }
 
 /** Group sessions, transactions and record timestamps tolerate less skew than this. */
