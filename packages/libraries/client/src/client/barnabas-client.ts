@@ -87,7 +87,7 @@ export class BarnabasClient {
         limits: {
           ...limitsOf(options),
           hasAlternative: (address) => bootstrap.slice(0, -1).includes(address),
-          alternativesOf: (address) => this.#alternativesOf(address),
+          alternativesOf: (address) => this.#metadata.alternativesOf(address),
         },
         logger,
       });
@@ -104,12 +104,6 @@ export class BarnabasClient {
       ? new Telemetry({ router, producers: this.#producers, consumers: this.#consumers })
       : undefined;
     this.#keepAlive = environment?.timers === undefined ? setInterval(() => undefined, KEEP_ALIVE_MS) : undefined;
-  }
-
-  /** Other nodes can serve a gateway's calls. Whether a broker is lost is the cluster's decision. */
-  #alternativesOf(address: string): readonly string[] {
-    const isBroker = [...this.#metadata.brokers.values()].some((broker) => broker.address === address);
-    return isBroker ? [] : this.#pool.othersThan(address);
   }
 
   /** @internal Replaces the credentials of the `security` option, for programs that read them from a file. */

@@ -71,7 +71,7 @@ function start(topics: 'all' | 'asked', route: 'leaders' | 'bootstrap' = 'leader
     inner.close();
     for (const address of bootstrap) local.unregister(address);
   });
-  return { state, watches, push, disconnected, pool, time: environment.time };
+  return { state, watches, push, disconnected, pool, cache, time: environment.time };
 }
 
 test('a client drops its connections to a broker when the watch reports it fenced', async () => {
@@ -147,4 +147,13 @@ test('a client that uses only gateways leaves brokers to them', async () => {
   push();
   await settle();
   expect([disconnected, watches[0]?.intervalMs]).toEqual([[], undefined]);
+});
+
+test.each([
+  ['leaders', []],
+  ['bootstrap', ['broker:2', 'broker:3']],
+] as const)('with the route %s, the alternatives to a silent broker are %j', async (route, expected) => {
+  const { cache } = start('all', route);
+  await settle();
+  expect([cache.brokers.size, cache.alternativesOf('broker:1')]).toEqual([3, expected]);
 });

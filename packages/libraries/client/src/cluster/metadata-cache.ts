@@ -132,6 +132,12 @@ export class MetadataCache implements ClusterView {
     this.#openWatch();
   }
 
+  /** @internal The nodes that can take over from a silent one. None for a broker that the failure detector covers. */
+  alternativesOf(address: string): readonly string[] {
+    const isCovered = this.#isDirect && [...this.#brokers.values()].some((broker) => broker.address === address);
+    return isCovered ? [] : this.#parts.pool.othersThan(address);
+  }
+
   /** Cancels the watch and all scheduled refreshes. */
   close(): void {
     this.#closed = true;
