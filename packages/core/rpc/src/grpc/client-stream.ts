@@ -67,7 +67,8 @@ export class GrpcClientStream extends GrpcStream {
     if (!server.sendsHeartbeats) return;
     this.#hasShortWait = hedging?.isActive === true;
     if (hedging !== undefined && this.#hasShortWait) this.#expectHeartbeats(hedging.delayMs, HEADER_DELAYS, undefined);
-    else this.#expectHeartbeats(heartbeatIntervalMs, server.isProxy ? 1 : MISSED_INTERVALS, undefined);
+    else if (server.isProxy) this.#expectHeartbeats(limits.heartbeatIntervalMs, 1, undefined);
+    else this.#expectHeartbeats(heartbeatIntervalMs, MISSED_INTERVALS, undefined);
   }
 
   get remainingBytes(): number {

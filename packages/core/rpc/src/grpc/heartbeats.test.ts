@@ -192,13 +192,16 @@ describe('on the wire', () => {
       stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '14' })).end();
     });
     await once(proxy, 'listening');
-    const connector = createConnector({ limits: { heartbeatIntervalMs: 500 } });
+    const connector = createConnector({ limits: { heartbeatIntervalMs: 600 } });
     const { port } = proxy.address() as { port: number };
-    const attempt = () =>
-      new StreamRecorder(connector.channel(`127.0.0.1:${port}`).client(v1.LogServiceDefinition).fetch()).closed;
+    const attempt = (headers = {}) =>
+      new StreamRecorder(connector.channel(`127.0.0.1:${port}`).client(v1.LogServiceDefinition).fetch({ headers }))
+        .closed;
     await attempt();
     await attempt();
-    expect(await attempt()).toMatchObject({ errorName: 'NETWORK_EXCEPTION', facts: { silentMs: 500 } });
+    expect(await attempt()).toMatchObject({ errorName: 'NETWORK_EXCEPTION', facts: { silentMs: 600 } });
+    // A stream that asks for frequent heartbeats needs no less time to open.
+    expect(await attempt({ [HEARTBEAT_HEADER]: '500' })).toMatchObject({ facts: { silentMs: 600 } });
     connector.close();
     await new Promise((resolve) => proxy.close(resolve));
   });
