@@ -61,6 +61,17 @@ it('the fault-injecting network forwards bytes and the connection close in both 
   expect(got.server).toBe('pingbye');
 });
 
+it('the fault-injecting network passes neither bytes nor a reset on an abandoned connection, but accepts new ones', async () => {
+  const old = await connectClient();
+  network.abandon('b');
+  old.server.write('lost');
+  old.server.resetAndDestroy();
+  const { server, got } = await connectClient();
+  server.write('new');
+  await until(() => got.client === 'new');
+  expect([old.got.client, old.client.readyState]).toEqual(['', 'open']);
+});
+
 it('the fault-injecting network buffers traffic in the cut direction only, and delivers it when the link is restored', async () => {
   const { client, server, got } = await connectClient();
   network.link('a', 'b').cut();

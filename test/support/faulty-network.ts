@@ -21,6 +21,8 @@ interface Connection {
   readonly targetPort: number;
   readonly client: Socket;
   server: Socket | undefined;
+  readonly flows: Flow[];
+  isAbandoned: boolean;
 }
 
 export class FaultyNetwork {
@@ -71,6 +73,22 @@ export class FaultyNetwork {
     }
   }
 
+  /** Resets the callers of a node's local port. */
+  resetCallers(targetPort: number): void {
+    for (const connection of [...this.#connections]) {
+      if (connection.targetPort === targetPort) connection.client.resetAndDestroy();
+    }
+  }
+
+  /** The node's connections stay open, but never carry anything again, as if its machine had lost power and its address. */
+  abandon(node: string): void {
+    for (const connection of this.#connections) {
+      if (connection.from !== node && connection.to !== node) continue;
+      connection.isAbandoned = true;
+      for (const flow of connection.flows) flow.stop();
+    }
+  }
+
   async close(): Promise<void> {
     for (const { client, server } of [...this.#connections]) {
       client.destroy();
@@ -82,7 +100,7 @@ export class FaultyNetwork {
   #accept(to: string, targetPort: number, client: Socket): void {
     client.on('error', () => {});
     const from = this.#options.identifyCaller(client);
-    const connection: Connection = { from, to, targetPort, client, server: undefined };
+    const connection: Connection = { from, to, targetPort, client, server: undefined, flows: [], isAbandoned: false };
     this.#connections.add(connection);
     client.once('close', () => this.#onClosed(connection));
     this.#dial(connection);
@@ -98,20 +116,22 @@ export class FaultyNetwork {
   #dial(connection: Connection): void {
     const { from, to, targetPort: port, client } = connection;
     const [there, back] = [this.link(from, to), this.link(to, from)];
-    if (connection.server !== undefined || client.destroyed || there.isCut || back.isCut) return;
+    if (connection.server !== undefined || connection.isAbandoned || client.destroyed || there.isCut || back.isCut)
+      return;
     const server = connect({ host: '127.0.0.1', port, allowHalfOpen: true, noDelay: true });
     connection.server = server;
     server.on('error', () => {});
     server.once('close', () => {
       this.#onClosed(connection);
       // A stopped node refuses immediately. The flow has already propagated the close of an established connection.
-      if (!flowsStarted) client.resetAndDestroy();
+      if (connection.flows.length === 0 && !connection.isAbandoned) client.resetAndDestroy();
     });
-    let flowsStarted = false;
     server.once('connect', () => {
-      flowsStarted = true;
-      new Flow(there, client, server, this.#options);
-      new Flow(back, server, client, this.#options);
+      if (connection.isAbandoned) return;
+      connection.flows.push(
+        new Flow(there, client, server, this.#options),
+        new Flow(back, server, client, this.#options),
+      );
     });
   }
 }

@@ -165,6 +165,11 @@ export class ProcessCluster {
     return this.of('broker').find((node) => node.id === id);
   }
 
+  /** The nodes that share a machine with this one, including itself. Nodes with the same id count as one machine. */
+  machineOf({ id }: ClusterNode): readonly ClusterNode[] {
+    return this.nodes.filter((node) => node.id === id);
+  }
+
   /** The value of controller.quorum.voters. */
   get voters(): string {
     return this.of('controller')

@@ -65,7 +65,59 @@ export async function begin(fault: PlannedFault, context: FaultContext): Promise
     case 'kill-all':
       await cluster.killAll();
       return { victim: 'all', undo: () => cluster.startAll() };
+    case 'kill-machine':
+      return killMachine(cluster, machine(fault, context));
+    case 'lose-machine':
+      return loseMachine(cluster, machine(fault, context));
+    case 'partition-machine':
+    case 'partition-two-machines':
+      return partitionMachine(fault, cluster, machine(fault, context));
   }
+}
+
+function machine(fault: PlannedFault, context: FaultContext): readonly ClusterNode[] {
+  const broker = leader(fault, context);
+  return broker === undefined ? [] : context.cluster.machineOf(broker);
+}
+
+const namesOf = (nodes: readonly ClusterNode[]): string[] => nodes.map(({ name }) => name);
+
+async function killMachine(cluster: ProcessCluster, nodes: readonly ClusterNode[]): Promise<RunningFault> {
+  await Promise.all(nodes.map((node) => cluster.kill(node)));
+  return {
+    victim: namesOf(nodes).join(', '),
+    undo: async () => void (await Promise.all(nodes.map((node) => cluster.startNode(node)))),
+  };
+}
+
+async function loseMachine(cluster: ProcessCluster, nodes: readonly ClusterNode[]): Promise<RunningFault> {
+  const others = [...namesOf(cluster.nodes.filter((node) => !nodes.includes(node))), CLIENTS];
+  const cuts = nodes.map(({ name }) => cutOff({ direction: 'both', withReset: false }, cluster, name, others, 'all'));
+  for (const { name } of nodes) cluster.network.abandon(name);
+  const killed = await killMachine(cluster, nodes);
+  return {
+    victim: killed.victim,
+    undo: () => {
+      // kafkajs retries on a silent connection until TCP gives up, which it never does behind the proxy.
+      for (const { kafka } of nodes) if (kafka !== undefined) cluster.network.resetCallers(kafka.port);
+      return undoAll([...cuts, killed]);
+    },
+  };
+}
+
+function partitionMachine(fault: PlannedFault, cluster: ProcessCluster, nodes: readonly ClusterNode[]): RunningFault {
+  const rest = cluster.nodes.filter((node) => !nodes.includes(node));
+  const peer = choose(fault, rest);
+  const others =
+    fault.kind === 'partition-two-machines'
+      ? namesOf(rest.filter(({ id }) => id === peer?.id))
+      : [...namesOf(rest), ...(fault.withClients ? [CLIENTS] : [])];
+  const cuts = nodes.map(({ name }) => cutOff({ ...fault, direction: 'both' }, cluster, name, others, 'others'));
+  return { victim: `${namesOf(nodes).join(', ')} from ${others.join(', ')}`, undo: () => undoAll(cuts) };
+}
+
+async function undoAll(faults: readonly RunningFault[]): Promise<void> {
+  await Promise.all(faults.map((fault) => fault.undo()));
 }
 
 export function choose<T>({ victim }: Pick<PlannedFault, 'victim'>, from: readonly T[]): T | undefined {

@@ -23,6 +23,10 @@ export const FAULT_KINDS = [
   'disk-full',
   'restart-all',
   'kill-all',
+  'kill-machine',
+  'lose-machine',
+  'partition-machine',
+  'partition-two-machines',
 ] as const;
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
@@ -45,6 +49,10 @@ export const FAULTS: Readonly<Record<FaultKind, string>> = {
   'disk-full': 'a broker can write no more bytes to its files',
   'restart-all': 'every process is restarted gracefully',
   'kill-all': 'kill -9 of every process at once',
+  'kill-machine': 'kill -9 of a machine: the leader of a partition, and the controller and gateway with its id',
+  'lose-machine': 'a machine vanishes without a reset, and its connections stay dead after it returns',
+  'partition-machine': 'a machine is cut off from the other machines; clients still reach it, or not',
+  'partition-two-machines': 'a machine is cut off from one other machine only',
 };
 
 /** Which way a partition cuts, seen from the victim. */

@@ -21,7 +21,7 @@ import { fullDisks } from './full-disks.js';
 import type { FullDisks } from './full-disks.js';
 import { KafkaGroupReader, KafkaWriter } from './kafka-clients.js';
 import { describe, planFaults } from './plan.js';
-import type { FaultKind, PlannedFault } from './plan.js';
+import type { FaultKind, PlannedFault, Span } from './plan.js';
 import { DirectWriter, ThinStreamWriter, ThinWriter } from './producers.js';
 import type { Writer } from './producers.js';
 import { DirectReader, endOffsets, readEverything, ThinReader } from './readers.js';
@@ -48,6 +48,7 @@ export interface RunOptions {
 }
 
 const TOPIC = 'chaos';
+const SESSION_TIMEOUT = 'broker.session.timeout.ms';
 const SETTINGS = {
   ...SHORT_TIMES,
   'log.segment.bytes': 1024 * 1024,
@@ -68,7 +69,11 @@ const TRANSACTIONAL = 0.3;
 export async function run(options: RunOptions): Promise<number> {
   const { seed, kinds, faultMs, shape } = options;
   const random = new SeededRandom(seed);
-  const plan = kinds.length === 0 ? [] : planFaults({ random, totalMs: faultMs, kinds });
+  const sessionMs = Number(options.set[SESSION_TIMEOUT] ?? SETTINGS[SESSION_TIMEOUT]) / TIME_SCALE;
+  // The machine stays away until writes should have resumed, so that the pause shows the failover.
+  const durationOf = (kind: FaultKind): Span | undefined =>
+    kind === 'lose-machine' || kind === 'kill-machine' ? { min: sessionMs + 5_000, max: sessionMs + 9_000 } : undefined;
+  const plan = kinds.length === 0 ? [] : planFaults({ random, totalMs: faultMs, kinds, durationOf });
   if (options.isExplanation) {
     for (const fault of plan) console.log(describe(fault));
     return 0;

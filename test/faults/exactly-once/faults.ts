@@ -17,10 +17,10 @@ const PIPELINE_ONLY_FAULTS = {
 
 export type PipelineFaultKind = FaultKind | keyof typeof PIPELINE_ONLY_FAULTS;
 export const PIPELINE_FAULTS: Readonly<Record<PipelineFaultKind, string>> = { ...PIPELINE_ONLY_FAULTS, ...FAULTS };
-/** Full disks are covered by the chaos suite. */
+/** Full disks and whole machines are covered by the chaos suite. */
 export const PIPELINE_FAULT_KINDS: readonly PipelineFaultKind[] = [
   ...(Object.keys(PIPELINE_ONLY_FAULTS) as (keyof typeof PIPELINE_ONLY_FAULTS)[]),
-  ...FAULT_KINDS.filter((kind) => kind !== 'disk-full'),
+  ...FAULT_KINDS.filter((kind) => kind !== 'disk-full' && !kind.includes('machine')),
 ];
 
 const PAUSE_NEAR_TIMEOUT: Span = { min: 500, max: 16_000 };
