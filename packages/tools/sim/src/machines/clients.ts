@@ -8,7 +8,7 @@ import { ORDERS } from '../calls/service.js';
 import { checkResults } from '../gateways/clients/thin-client.js';
 import { PARTITIONS, TOPICS } from './plan.js';
 
-export interface ClientParts {
+interface ClientParts {
   readonly client: BarnabasClient;
   /** The channel to the first bootstrap address, for generated stubs. */
   readonly gateway: Channel;
