@@ -64,7 +64,7 @@ export class AbsentLogs {
       action:
         absent.length === 0
           ? 'the checkpoints were rebuilt at startup; check that no partition directory is missing, then restart the broker'
-          : 'restore the directories of these logs, or let them be copied again; to free the space of other partitions meanwhile, run "barnabas features upgrade"',
+          : 'restore the directories of these logs, or let them be copied again; below storage.version 5, "barnabas features upgrade" frees the space of other partitions meanwhile',
     });
     return undefined;
   }
