@@ -104,6 +104,17 @@ test('the follower stays with a controller whose messages delay the probe', asyn
   expect(streams).toHaveLength(1);
 });
 
+test('the follower settles on a slow link, where every stream delays the probe and messages are 5 s apart', async () => {
+  let [count, sinceMs] = [0, 0];
+  const onStep = () => {
+    silent = new Set([followed()]);
+    if (count !== streams.length) [count, sinceMs] = [streams.length, 0];
+    if ((sinceMs += 100) % 5_000 === 0) void announce(1);
+  };
+  await advance(40_000, onStep);
+  expect(streams).toHaveLength(3);
+});
+
 test.each([true, false])('a former active controller is disconnected only if it is silent (%s)', async (isSilent) => {
   const former = after(followed());
   await announce(former);

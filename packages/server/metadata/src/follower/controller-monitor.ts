@@ -6,6 +6,8 @@
  *   CTM1  a followed controller that does not respond is left only for one that does
  *   CTM2  connections are dropped only after another controller has become active, because a call to a busy active
  *        controller can still succeed
+ *   CTM3  each switch doubles the silence that is tolerated, until a probe succeeds. Otherwise a snapshot whose chunks
+ *         are slower than the probes would never finish
  */
 import type { Timer, Timers } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
@@ -28,11 +30,12 @@ interface Watch {
   readonly followed: ControllerAddress;
   readonly onSilent: (responsive: ControllerAddress) => void;
   timer: Timer | undefined;
-  messages: number;
+  silentChecks: number;
 }
 
 export class ControllerMonitor {
   #watch: Watch | undefined;
+  #maxSilentChecks = 1;
   #isStopped = false;
 
   constructor(private readonly options: ControllerMonitorOptions) {}
@@ -40,7 +43,7 @@ export class ControllerMonitor {
   /** Watches the followed controller until `unwatch`, or until `onSilent` is called. */
   watch(followed: ControllerAddress, onSilent: Watch['onSilent']): void {
     this.unwatch();
-    this.#watch = { followed, onSilent, timer: undefined, messages: 0 };
+    this.#watch = { followed, onSilent, timer: undefined, silentChecks: 0 };
     this.#arm(this.#watch);
   }
 
@@ -57,7 +60,7 @@ export class ControllerMonitor {
   /** Records a message of the followed controller, and the active controller that it names (-1 for none). */
   received(leaderId: number): void {
     const { controllers } = this.options;
-    if (this.#watch !== undefined) this.#watch.messages++;
+    if (this.#watch !== undefined) this.#watch.silentChecks = 0;
     if (leaderId === -1 || leaderId === controllers.activeId) return;
     const isFailover = controllers.activeId !== undefined;
     controllers.activeId = leaderId;
@@ -69,15 +72,18 @@ export class ControllerMonitor {
   }
 
   async #check(watch: Watch): Promise<void> {
-    const { followed, messages } = watch;
+    const { followed } = watch;
     const others = this.options.controllers.addresses.filter((one) => formatAddress(one) !== formatAddress(followed));
-    // The probe's response may be waiting behind a snapshot.
-    const isAlive = (): boolean => watch.messages !== messages;
-    const isSilent = others.length > 0 && !(await this.#responds(followed)) && !isAlive();
-    const responsive = isSilent && this.#watch === watch ? await this.#firstResponsive(others) : undefined;
+    // A message resets the count too, because the probe's response may be waiting behind a snapshot.
+    watch.silentChecks++;
+    const responds = others.length === 0 || (await this.#responds(followed));
+    if (responds) [watch.silentChecks, this.#maxSilentChecks] = [0, 1];
+    const isSilent = (): boolean => watch.silentChecks >= this.#maxSilentChecks;
+    const responsive = isSilent() && this.#watch === watch ? await this.#firstResponsive(others) : undefined;
     if (this.#watch !== watch) return;
-    if (responsive === undefined || isAlive()) this.#arm(watch);
-    else watch.onSilent(responsive);
+    if (responsive === undefined || !isSilent()) return this.#arm(watch);
+    this.#maxSilentChecks *= 2;
+    watch.onSilent(responsive);
   }
 
   #firstResponsive(controllers: readonly ControllerAddress[]): Promise<ControllerAddress | undefined> {
