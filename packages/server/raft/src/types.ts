@@ -79,7 +79,7 @@ export interface ReplicaStatus {
   readonly endpoint: string;
   /** The last entry known to be on the replica's disk, or -1 if this node is not the leader. */
   readonly matchIndex: number;
-  /** Milliseconds since this node heard from it; 0 for itself; -1 if never. */
+  /** Milliseconds since this node heard from it; 0 for itself; -1 if never, or only long before this node became leader. */
   readonly lastContactMs: number;
 }
 

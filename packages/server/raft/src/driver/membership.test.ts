@@ -241,6 +241,19 @@ describe('leadership transfer', () => {
     for (const { stateMachine } of quorum.nodes.values()) expect(stateMachine.commands).toEqual(['before', 'after']);
   });
 
+  it('a new leader does not date the failure of a voter from their last contact in an earlier term', async () => {
+    quorum = await TestQuorum.started(3);
+    const first = await quorum.untilLeader();
+    const [second = 0, lost = 0] = quorum.ids.filter((id) => id !== first.id);
+    await quorum.settled(first.node.transferLeadership(second, TIMEOUT));
+    await quorum.until('the transfer', () => quorum.leader?.id === second);
+    await quorum.run(60_000);
+    await quorum.crash(lost);
+    await quorum.settled(quorum.get(second).node.transferLeadership(first.id, TIMEOUT));
+    await quorum.run(1_000);
+    expect(first.node.status.voters.find(({ id }) => id === lost)?.lastContactMs).toBe(-1);
+  });
+
   it('a leadership transfer chooses the most up-to-date voter if none is named', async () => {
     quorum = await TestQuorum.started(3);
     const leader = await quorum.untilLeader();

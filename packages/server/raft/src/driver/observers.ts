@@ -34,6 +34,15 @@ export class Observers {
     return elapsedMs >= 0 && elapsedMs <= withinMs;
   }
 
+  /** For a new leader. Followers do not hear from each other, so an old contact does not show when a peer failed. */
+  forgetSilentPeers(): void {
+    for (const [key, atMs] of this.#lastContact) {
+      if (this.clock.monotonic() - atMs <= this.sessionMs) continue;
+      this.#announced.delete(key);
+      this.#lastContact.delete(key);
+    }
+  }
+
   get announced(): readonly Member[] {
     for (const [key, member] of this.#announced) {
       if (this.lastContactMs(member) <= this.sessionMs) continue;

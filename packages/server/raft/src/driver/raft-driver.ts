@@ -484,6 +484,7 @@ export class RaftDriver implements RaftNode {
   #announce(term: number | undefined): void {
     if (this.#announcedTerm === term) return;
     this.#announcedTerm = term;
+    if (term !== undefined) this.#observers.forgetSilentPeers();
     this.parts.stateMachine.onLeadership(term);
   }
 
