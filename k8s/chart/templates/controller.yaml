@@ -15,13 +15,13 @@
 {{- $selector := include "barnabas.selector" $place }}
 {{- $zone := dict }}
 {{- if .Values.broker.rackFromNodeLabel }}
-{{- /* Health checks need the controllers' zones. The brokers' account may read the label. */}}
+{{- /* Health checks need the controllers' zones. The brokers' account may read the label. A controller starts without it too. */}}
 {{- $zone = dict
   "serviceAccount" (printf "%s-broker" (include "barnabas.name" .))
-  "initContainers" (include "barnabas.rackContainer" .)
+  "initContainers" (include "barnabas.rackContainer" . | replace "\n  env:\n" "\n  env:\n    - { name: OPTIONAL, value: \"true\" }\n")
   "volumes" (include "barnabas.rackVolumes" .)
   "volumeMounts" "- { name: rack, mountPath: /run/barnabas, readOnly: true }"
-  "command" (toYaml (list "sh" "-ec" "export BARNABAS_BROKER_RACK=\"$(cat /run/barnabas/rack)\"; exec barnabas-controller \"$@\"" "barnabas-controller")) }}
+  "command" (toYaml (list "sh" "-ec" "if [ -s /run/barnabas/rack ]; then export BARNABAS_BROKER_RACK=\"$(cat /run/barnabas/rack)\"; fi; exec barnabas-controller \"$@\"" "barnabas-controller")) }}
 {{- end }}
 apiVersion: v1
 kind: Service
