@@ -15,6 +15,8 @@ x-environment: &environment
   # To create an id of your own, run: barnabas storage random-uuid
   BARNABAS_CLUSTER_ID: YmFybmFiYXMtY29tcG9zZQ
   BARNABAS_CONTROLLER_QUORUM_VOTERS: 1@node-1:7800,2@node-2:7800,3@node-3:7800
+  # Otherwise, health checks take each container for a machine.
+  BARNABAS_BARNABAS_MACHINE: docker-host
   BARNABAS_CONTROLLER_LISTENERS: CONTROLLER://0.0.0.0:7800
   # Containers use the listener CLIENT, and programs on the host use HOST.
   BARNABAS_LISTENERS: CLIENT://0.0.0.0:7700,HOST://0.0.0.0:7701
