@@ -30,9 +30,18 @@ async function findings(): Promise<readonly Finding[]> {
   return (JSON.parse((await run('cluster health --json')).out) as { findings: Finding[] }).findings;
 }
 
+/** The nodes share this process, so faster polling would delay them. */
+const POLLING = { intervalMs: 500, retryErrors: true };
 const finding = (check: string): Promise<Finding> =>
-  until(async () => (await findings()).find((one) => one.check === check), { what: check, retryErrors: true });
-const healthy = () => until(async () => (await findings()).length === 0, { what: 'health', retryErrors: true });
+  until(async () => (await findings()).find((one) => one.check === check), { what: check, ...POLLING });
+const healthy = () =>
+  until(
+    async () => {
+      expect(await findings()).toEqual([]);
+      return true;
+    },
+    { what: 'health', ...POLLING },
+  );
 
 /** Runs every command in the advice. */
 async function follow({ advice }: Finding): Promise<void> {
@@ -59,15 +68,19 @@ test('each remedy makes the cluster healthy', async () => {
   await nodes.stop(`${moved}-a`);
   await start('controller', moved, 'c');
   const replicas = await finding('replica-placement');
-  expect(replicas.advice).toContain('add brokers on other machines');
+  expect(replicas.advice).toContain('add 1 broker, on a machine without a broker');
   await start('broker', 14, 'c');
   await follow(replicas);
   await healthy();
-  expect((await run(`doctor --data-dir ${nodes.root}`)).out).toContain('tolerates the loss of any one machine');
+  // A controller that takes over a second to respond has an unknown machine.
+  await until(
+    async () => (await run(`doctor --data-dir ${nodes.root}`)).out.includes('tolerates the loss of any one machine'),
+    POLLING,
+  );
 
   await Promise.all([nodes.stop('3-b', 0), nodes.stop('13-b', 0)]);
   expect((await finding('controllers')).advice).toContain('the same node id and an empty data directory');
-  await until(async () => / 3 +\S+ +unreachable\n/.test((await run('cluster describe')).out));
+  await until(async () => / 3 +\S+ +unreachable\n/.test((await run('cluster describe')).out), POLLING);
   const lost = await finding('fenced-brokers');
   expect(lost.advice).toContain('the same node id and an empty data directory');
   await Promise.all([start('controller', 3, 'd'), start('broker', 13, 'd')]);

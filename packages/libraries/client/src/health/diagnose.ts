@@ -159,8 +159,9 @@ function fencedFindings(brokers: ClusterFacts['brokers'], topics: readonly Topic
     leaderless.length === 0 &&
     replicaSets?.sets.every((set) => set.brokers.length <= eligible || !set.brokers.some((id) => ids.includes(id))) ===
       true;
-  const commands = [`decommission ${ids.join(' ')}`, ...ids.map((id) => `unregister ${id}`)];
-  const removal = `, or remove it with ${commands.map((command) => `"barnabas brokers ${command}"`).join(', then ')}`;
+  // With several fenced brokers, only the operator knows which are lost and which are restarting.
+  const id = ids.length === 1 ? ids.join() : 'ID';
+  const removal = `, or remove it with "barnabas brokers decommission ${id}", then "barnabas brokers unregister ${id}"`;
   return about(ids.map(String), 'broker', {
     check: 'fenced-brokers',
     severity: 'warning',

@@ -8,6 +8,7 @@ interface Layout {
   readonly brokers?: string;
   readonly observers?: readonly number[];
   readonly fenced?: readonly number[];
+  readonly decommissioned?: readonly number[];
   readonly replicas?: readonly number[];
   readonly adding?: readonly number[];
   readonly minIsr?: number;
@@ -15,7 +16,7 @@ interface Layout {
 
 function cluster(layout: Layout): ClusterFacts {
   const { voters = 'a b c', brokers = 'a b c', observers = [], fenced = [] } = layout;
-  const { replicas = [1, 2, 3], adding = [], minIsr = 2 } = layout;
+  const { replicas = [1, 2, 3], adding = [], decommissioned = [], minIsr = 2 } = layout;
   const placesOf = (text: string) =>
     text.split(' ').map((place, index) => {
       const [machine, rack] = place.split('/');
@@ -26,7 +27,13 @@ function cluster(layout: Layout): ClusterFacts {
   const partition = { partition: 0, leader: 1, replicas, isr: replicas, addingReplicas: adding };
   return {
     brokers: placesOf(brokers).map(
-      ({ rack = '', ...place }) => ({ ...place, rack, fenced: fenced.includes(place.id) }) as BrokerDescription,
+      ({ rack = '', ...place }) =>
+        ({
+          ...place,
+          rack,
+          fenced: fenced.includes(place.id),
+          decommissioning: decommissioned.includes(place.id),
+        }) as BrokerDescription,
     ),
     quorum: { leaderId: 1, ...members } as unknown as QuorumDescription,
     quorumError: undefined,
@@ -80,8 +87,23 @@ test('a cluster tolerates the loss of a machine only if all machines are known',
   expect(faultToleranceOf(cluster({ voters: 'a a a', brokers: 'a a a' })).toleratesMachineLoss).toBe(false);
 });
 
+test.each<[string, Layout, string]>([
+  ['another machine has a broker', { brokers: 'a a b c' }, 'spread the replicas'],
+  ['there are two machines', { brokers: 'a a b' }, 'add 1 broker, on a machine without a broker'],
+  ['the other broker is decommissioned', { brokers: 'a a b c', decommissioned: [4] }, 'add 1 broker,'],
+  ['the other machine has too few brokers', { brokers: 'a a a b', replicas: [1, 2, 3, 4] }, 'add 1 broker,'],
+  ['all brokers share a machine', { brokers: 'a a a' }, 'add 2 brokers, each on a machine'],
+])('the advice for shared replicas when %s', (_, layout, advice) => {
+  expect(faultToleranceOf(cluster(layout)).findings[0]?.advice).toContain(advice);
+});
+
 test('the removal of a lost broker is advised only if its replicas can move', () => {
   const adviceFor = (brokers: string) => diagnose(cluster({ brokers, fenced: [3] }))[0]?.advice;
   expect(adviceFor('a b c')).not.toContain('unregister');
   expect(adviceFor('a b c d')).toContain('"barnabas brokers decommission 3", then "barnabas brokers unregister 3"');
+});
+
+test('the advice for one lost broker does not remove another that is fenced too', () => {
+  const [finding] = diagnose(cluster({ brokers: 'a b c d e', fenced: [3, 4] }));
+  expect(finding?.advice).toContain('"barnabas brokers decommission ID", then "barnabas brokers unregister ID"');
 });

@@ -5,6 +5,7 @@
  * A finding means that redundancy was configured, and that the placement defeats it. If there is none to begin with, as
  * with one replica or one controller, the result is a note. A cluster on one machine gets no findings.
  */
+import { count } from '@barnabas/common/quantities';
 import type { BrokerDescription, NodeDescription, QuorumDescription } from '../admin/cluster-types.js';
 import type { TopicSummary } from '../admin/topic-summaries.js';
 import { about, MAX_ITEMS } from './findings.js';
@@ -30,6 +31,7 @@ interface Place {
   /** Empty if unknown. */
   readonly machine: string;
   readonly rack: string;
+  readonly acceptsReplicas: boolean;
 }
 
 /** Nodes that fail together. */
@@ -43,8 +45,8 @@ interface Domain {
 interface Exposure {
   readonly names: string[];
   total: number;
-  /** The number of domains over which their replicas must be spread. */
-  neededDomains: number;
+  /** The most replicas that one of them has, by the number of replicas that it can lose. */
+  readonly replicasBySpare: Map<number, number>;
 }
 
 export const REASSIGN =
@@ -81,9 +83,20 @@ function placesOf({ brokers, quorum, nodes = [] }: PlacementFacts): readonly Pla
   const voters = (quorum?.voters ?? []).map(({ id }): Place => {
     const { machine = '', rack } = nodes.find((node) => node.role === 'controller' && node.id === id) ?? {};
     const neighbor = brokers.find((broker) => broker.machine === machine);
-    return { role: 'controller', id, machine, rack: rack ?? neighbor?.rack ?? '' };
+    return { role: 'controller', id, machine, rack: rack ?? neighbor?.rack ?? '', acceptsReplicas: false };
   });
-  return [...voters, ...brokers.map(({ id, machine = '', rack }): Place => ({ role: 'broker', id, machine, rack }))];
+  return [
+    ...voters,
+    ...brokers.map(
+      ({ id, machine = '', rack, decommissioning }): Place => ({
+        role: 'broker',
+        id,
+        machine,
+        rack,
+        acceptsReplicas: !decommissioning,
+      }),
+    ),
+  ];
 }
 
 function domainsOf(places: readonly Place[]): readonly Domain[] {
@@ -149,10 +162,10 @@ function partitionRisks(
       const hosts = brokers.flatMap((id) => domainsByBroker.get(id) ?? []);
       for (const domain of new Set(hosts)) {
         if (hosts.filter((host) => host === domain).length <= spare) continue;
-        const exposure = exposures.get(domain) ?? { names: [], total: 0, neededDomains: 0 };
+        const exposure = exposures.get(domain) ?? { names: [], total: 0, replicasBySpare: new Map<number, number>() };
         exposures.set(domain, exposure);
         exposure.total += partitions.length;
-        if (spare > 0) exposure.neededDomains = Math.max(exposure.neededDomains, Math.ceil(brokers.length / spare));
+        exposure.replicasBySpare.set(spare, Math.max(exposure.replicasBySpare.get(spare) ?? 0, brokers.length));
         for (const number of partitions.slice(0, MAX_ITEMS - exposure.names.length))
           exposure.names.push(`${name}-${number}`);
       }
@@ -166,17 +179,27 @@ function partitionRisks(
       return about(exposure.names, 'partition', finding, exposure.total);
     });
   return {
-    shared: report(shared, ({ kind }, { neededDomains }) => {
-      const available = domains.filter((one) => one.kind === kind && idsIn(one, 'broker').length > 0).length;
-      return available >= neededDomains
-        ? `spread the replicas: ${REASSIGN}`
-        : `the replicas need brokers ${preposition(kind)} ${neededDomains} ${kind}s, and there are ${available}: add brokers ${preposition(kind)} other ${kind}s, and ${REASSIGN}`;
-    }),
+    shared: report(shared, ({ kind }, exposure) => spreadAdvice(kind, exposure, domains)),
     inherent: report(
       inherent,
       () => 'give them more replicas than min.insync.replicas; see docs/operations.md#increase-the-replication-factor',
     ),
   };
+}
+
+/** A reassignment helps only if the brokers that accept replicas are spread widely enough. */
+function spreadAdvice(kind: Domain['kind'], { replicasBySpare }: Exposure, domains: readonly Domain[]): string {
+  const sizes = domains
+    .filter((domain) => domain.kind === kind)
+    .map(({ places }) => places.filter(({ acceptsReplicas }) => acceptsReplicas).length);
+  const shortfalls = [...replicasBySpare].map(([spare, replicas]) => {
+    const missing = replicas - sizes.reduce((sum, size) => sum + Math.min(size, spare), 0);
+    return Math.max(0, missing);
+  });
+  const missing = Math.max(...shortfalls);
+  return missing === 0
+    ? `spread the replicas: ${REASSIGN}`
+    : `add ${count(missing, 'broker')}, ${missing > 1 ? 'each ' : ''}${preposition(kind)} a ${kind} without a broker, and ${REASSIGN}`;
 }
 
 /** The observers whose votes would let the quorum tolerate one more failure. Beside 3 or 5 voters, none is missing. */
