@@ -116,33 +116,39 @@ test('an observer is not ready while the quorum needs its vote, and a scale-up d
 
 test('nodes that are cut off together do not keep each other ready', async () => {
   const ports = await reservePorts(6);
-  const start = async (roles: readonly ('controller' | 'broker' | 'gateway')[], id: number) => {
+  const start = async (role: 'controller' | 'broker' | 'gateway', id: number) => {
     const config = {
-      'node.id': id,
+      'node.id': role === 'broker' ? id + 3 : id,
       'cluster.id': 'Q2FzZXNDYXNlc0Nhc2VzMw',
       'controller.quorum.voters': [0, 1, 2].map((voter) => `${voter}@127.0.0.1:${ports[voter]}`).join(),
       'controller.listeners': `CONTROLLER://127.0.0.1:${ports[id]}`,
       listeners: `CLIENT://127.0.0.1:${ports[id + 3]}`,
       'gateway.listeners': 'CLIENT://127.0.0.1:0',
-      'http.port': 0,
-      'broker.http.port': 0,
+      [role === 'gateway' ? 'http.port' : `${role}.http.port`]: 0,
       'broker.heartbeat.interval.ms': 200,
     };
-    const dataDir = path.join(directory, `machine-${id}-${roles.length}`);
-    const node = await startNode({ roles, dataDir, config, logger: silentLogger });
+    const dataDir = path.join(directory, `machine-${id}-${role}`);
+    const node = await startNode({ roles: [role], dataDir, config, logger: silentLogger });
     nodes.push(node);
     return node;
   };
-  const [gateway, near, ...far] = await Promise.all([
-    start(['gateway'], 0),
-    start(['controller', 'broker'], 0),
-    start(['controller', 'broker'], 1),
-    start(['controller', 'broker'], 2),
+  const startThree = (role: 'controller' | 'broker') => Promise.all([start(role, 0), start(role, 1), start(role, 2)]);
+  const [gateway, [, ...farControllers], [near, ...farBrokers]] = await Promise.all([
+    start('gateway', 0),
+    startThree('controller'),
+    startThree('broker'),
   ]);
-  for (const node of [gateway, near, ...far]) await reports(node, '"ready"');
+  for (const node of [gateway, near]) {
+    await client?.close();
+    client = new BarnabasClient({ bootstrap: [node.bootstrap ?? ''] });
+    const admin = client.admin();
+    await until(async () => (await admin.describeCluster()).brokers.filter(({ fenced }) => !fenced).length === 3);
+    await reports(node, '"ready"');
+  }
 
-  // The other two machines accept connections and never respond.
-  await Promise.all(far.map((node) => node.stop(0)));
+  // The other two machines accept connections and never respond. Their controllers stop first, or they would fence
+  // the stopping brokers.
+  for (const far of [farControllers, farBrokers]) await Promise.all(far.map((node) => node.stop(0)));
   const sockets: Socket[] = [];
   const hold = (socket: Socket) => sockets.push(socket.on('error', () => {}));
   const servers = [1, 2, 4, 5].map((index) => createServer(hold).listen(ports[index], '127.0.0.1'));
@@ -152,4 +158,26 @@ test('nodes that are cut off together do not keep each other ready', async () =>
     for (const server of servers) server.close();
     for (const socket of sockets) socket.destroy();
   }
+}, 120_000);
+
+test('a gateway that reaches the controller but no broker is not ready', async () => {
+  const [controllerPort, closedPort] = await reservePorts(2);
+  const config = {
+    'node.id': 0,
+    'cluster.id': 'Q2FzZXNDYXNlc0Nhc2VzNA',
+    'controller.quorum.voters': `0@127.0.0.1:${controllerPort}`,
+    'controller.listeners': `CONTROLLER://127.0.0.1:${controllerPort}`,
+    listeners: 'CLIENT://127.0.0.1:0',
+    'advertised.listeners': `CLIENT://127.0.0.1:${closedPort}`,
+    'gateway.listeners': 'CLIENT://127.0.0.1:0',
+    'http.port': 0,
+  };
+  const start = async (...roles: ('controller' | 'broker' | 'gateway')[]) => {
+    const dataDir = path.join(directory, `unreachable-${roles.join('-')}`);
+    const node = await startNode({ roles, dataDir, config, logger: silentLogger });
+    nodes.push(node);
+    return node;
+  };
+  await start('controller', 'broker');
+  await reports(await start('gateway'), 'most of the unfenced brokers are unreachable');
 }, 120_000);

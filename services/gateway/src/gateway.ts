@@ -383,7 +383,7 @@ class GatewayRole implements Gateway {
   }
 
   async checkReadiness(): Promise<NotReady | undefined> {
-    const reason = this.#controller.isLeaderless ? await this.#survey.isolation() : undefined;
+    const reason = this.#controller.isLeaderless ? await this.#survey.isolation() : this.#survey.isolationFromBrokers();
     return reason === undefined ? undefined : { reason };
   }
 

@@ -1,6 +1,6 @@
-import { v1 } from '@barnabas/protocol';
-import { isolationOf } from './peer-survey.js';
-import type { Contact, PeerReports } from './peer-survey.js';
+import { BarnabasError, v1 } from '@barnabas/protocol';
+import { isolationOf, PeerSurvey } from './peer-survey.js';
+import type { Contact, PeerReports, PeerSurveyOptions } from './peer-survey.js';
 
 const peer = (metadataOffset: number, fenced: boolean, controllerId = -1) => ({
   metadataOffset,
@@ -50,4 +50,45 @@ test.each<[string, string, string, 'neither' | 'broker' | 'both']>([
     broker: isolationOf({ ...reports, peers: contactsOf(all.slice(1)) }, 5, 1) !== undefined,
     gateway: isolationOf({ ...reports, peers: contactsOf(all) }, 5, undefined) !== undefined,
   }).toEqual({ broker: isolated !== 'neither', gateway: isolated === 'both' });
+});
+
+// Each letter is a broker: Responding, Absent, Silent, or Fenced and absent.
+test.each([
+  ['AAA', true],
+  ['RSS', true],
+  ['RRS', false],
+  ['RS', false],
+  ['RFF', false],
+  ['FFF', false],
+])('a gateway that reaches the quorum and the brokers %s is isolated: %s', async (initial, isIsolated) => {
+  let letters = initial;
+  let nowMs = 0;
+  const brokers = [...letters].map((letter, id) => ({
+    id,
+    fenced: letter === 'F',
+    endpoints: [{ listener: 'CLIENT', host: 'broker', port: id }],
+  }));
+  const check = async (letter: string | undefined): Promise<void> => {
+    if (letter !== 'R') throw new BarnabasError(letter === 'S' ? 'REQUEST_TIMED_OUT' : 'NETWORK_EXCEPTION', 'failed');
+  };
+  const survey = new PeerSurvey({
+    source: { image: { brokers: new Map(brokers.map((broker) => [broker.id, broker])) } },
+    toBrokers: {
+      channel: (address: string) => ({ client: () => ({ check: () => check(letters[Number(address.at(-1))]) }) }),
+    },
+    clock: { monotonic: () => nowMs },
+  } as unknown as PeerSurveyOptions);
+  const isIsolatedAfter = async (seconds: number): Promise<boolean> => {
+    for (let left = seconds; left > 0; left--) {
+      survey.isolationFromBrokers();
+      await new Promise(setImmediate);
+      nowMs += 1_000;
+    }
+    return survey.isolationFromBrokers() !== undefined;
+  };
+  // Brokers that are down are fenced within this time.
+  expect(await isIsolatedAfter(12)).toBe(false);
+  expect(await isIsolatedAfter(5)).toBe(isIsolated);
+  letters = 'RRR';
+  expect(await isIsolatedAfter(5)).toBe(false);
 });

@@ -1,6 +1,6 @@
 /**
  * Lets a node without an active controller distinguish a lost quorum, during which it keeps working, from its own
- * isolation, during which the cluster continues without it.
+ * isolation, during which the cluster continues without it. A gateway that has a controller also checks its brokers.
  */
 import type { Clock } from '@barnabas/common';
 import { formatAddress } from '@barnabas/common/config';
@@ -39,14 +39,35 @@ export interface PeerReports {
 
 const CALL = { timeoutMs: 2_000 };
 const SURVEY_INTERVAL_MS = 2_000;
+/** Both the interval and the timeout. */
+const PROBE_MS = 5_000;
+/** These probes take longer than the default session timeout, so brokers that are down have been fenced by then. */
+const MAX_FAILED_PROBES = 3;
 /** grpc.health.v1.HealthCheckResponse.ServingStatus */
 const NOT_SERVING = 2;
+const NO_RESPONSE: readonly string[] = ['NETWORK_EXCEPTION', 'REQUEST_TIMED_OUT'];
 const NO_ROUTE = /ETIMEDOUT|EHOSTUNREACH|EHOSTDOWN|ENETUNREACH/;
 
 export class PeerSurvey {
   #last: { readonly atMs: number; readonly reports: PeerReports } | undefined;
+  #probedAtMs: number | undefined;
+  #failedProbes = 0;
 
   constructor(private readonly options: PeerSurveyOptions) {}
+
+  /**
+   * For a gateway that reaches the controllers: describes how it is cut off from the brokers, if it is. Returns the
+   * result of earlier probes, and starts the next one when it is due.
+   */
+  isolationFromBrokers(): string | undefined {
+    const nowMs = this.options.clock.monotonic();
+    this.#probedAtMs ??= nowMs;
+    if (nowMs - this.#probedAtMs >= PROBE_MS) {
+      this.#probedAtMs = nowMs;
+      void this.#probeBrokers();
+    }
+    return this.#failedProbes < MAX_FAILED_PROBES ? undefined : 'most of the unfenced brokers are unreachable';
+  }
 
   /** Describes how this node is cut off. Undefined if it is not. */
   async isolation(): Promise<string | undefined> {
@@ -70,6 +91,19 @@ export class PeerSurvey {
       peers.map(({ channel }) => channel.client(HealthDefinition).check(request, CALL)),
     );
     return calls.length > 0 && calls.every((call) => call.status === 'fulfilled' && call.value.status === NOT_SERVING);
+  }
+
+  async #probeBrokers(): Promise<void> {
+    const peers = this.#peers().filter(({ fenced }) => !fenced);
+    const calls = await Promise.allSettled(
+      peers.map(async ({ channel }) =>
+        channel.client(HealthDefinition).check({ service: '' }, { timeoutMs: PROBE_MS }),
+      ),
+    );
+    const lost = calls.filter(
+      (call) => call.status === 'rejected' && NO_RESPONSE.includes(toBarnabasError(call.reason).errorName),
+    );
+    this.#failedProbes = lost.length > peers.length / 2 ? this.#failedProbes + 1 : 0;
   }
 
   async #contactWith(controller: ControllerAddress): Promise<Contact> {
