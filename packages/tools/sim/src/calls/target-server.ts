@@ -122,3 +122,16 @@ export class TargetServer {
     return { outcome: 'overloaded', code: 'RESOURCE_EXHAUSTED', message: text, retryDelayMs };
   }
 }
+
+const RELIABLE_LATENCY_MS = 5;
+
+/** A target that accepts every call, for scenarios in which only the cluster fails. */
+export const RELIABLE_TARGET: Pick<TargetServer, 'connect'> = {
+  connect(timers) {
+    const respond = (): Promise<TargetResponse> =>
+      new Promise((resolve) => {
+        timers.after(RELIABLE_LATENCY_MS, () => resolve({ ...CONNECTED, body: Buffer.alloc(0) }));
+      });
+    return { send: respond, probe: respond, close() {} };
+  },
+};

@@ -1,15 +1,12 @@
 /** Three machines with a controller, a broker and a gateway each. The gateways are also behind one Service address. */
-import type { Timers } from '@barnabas/common';
-import { CONNECTED } from '@barnabas/edge-calls/parts';
-import type { Target, TargetResponse } from '@barnabas/edge-calls/parts';
 import { CallGateway } from '../calls/gateway-node.js';
+import { RELIABLE_TARGET } from '../calls/target-server.js';
 import { Cluster } from '../cluster/cluster.js';
 import type { ClusterBug } from '../cluster/injected-bugs/injected-bug.js';
 import type { RoleNode } from '../cluster/nodes/role-node.js';
 import { MACHINE_IDS, planMachines } from './plan.js';
 
 export const SERVICE = 'gateways';
-const TARGET_LATENCY_MS = 5;
 const READINESS_INTERVAL_MS = 1_000;
 const ISOLATED_CONNECTION_MS = 5_000;
 
@@ -19,16 +16,7 @@ export class MachinesWorld extends Cluster {
   readonly clients: string[] = [];
   readonly injected = {};
   readonly ledger = { entered(): void {} };
-  /** The target of durable calls, which never fails. */
-  readonly server = {
-    connect(timers: Timers): Target {
-      const respond = (): Promise<TargetResponse> =>
-        new Promise((resolve) =>
-          timers.after(TARGET_LATENCY_MS, () => resolve({ ...CONNECTED, body: Buffer.alloc(0) })),
-        );
-      return { send: respond, probe: respond, close() {} };
-    },
-  };
+  readonly server = RELIABLE_TARGET;
 
   constructor(seed: number, bug: ClusterBug, sessionMs: number) {
     super(seed, bug, (rng) => planMachines(rng, sessionMs));
