@@ -140,6 +140,17 @@ test('a call without a watch waits for a busy broker, and only until that broker
   expect(disconnected).toEqual(['broker:1']);
 });
 
+test('a slow call to a responsive broker is not cut by late news about that broker', async () => {
+  const { state, disconnected, pool, time } = start('asked');
+  state.fenced.add(1);
+  pool.call(() => new Promise(() => {})).catch(() => {});
+  for (let second = 0; second < 5; second++) {
+    time.advance(1_000);
+    await settle();
+  }
+  expect(disconnected).toEqual([]);
+});
+
 test('a client that uses only gateways leaves brokers to them', async () => {
   const { state, push, disconnected, watches } = start('all', 'bootstrap');
   await settle();

@@ -21,7 +21,7 @@ import { backoffMs } from './backoff.js';
 import { withLeader, withoutLearned } from './cluster-view.js';
 import type { BrokerNode, ClusterView, EnsureTopicOptions, TopicMetadata, TopicRefusal } from './cluster-view.js';
 import { Listeners } from './listeners.js';
-import { isUnreachable } from './node-pool.js';
+import { isUnreachable, requestBrokers } from './node-pool.js';
 import type { NodePool } from './node-pool.js';
 import { noSuchTopic, waitsOf } from './wait-warnings.js';
 import type { WaitNotice } from './wait-warnings.js';
@@ -61,6 +61,8 @@ export class MetadataCache implements ClusterView {
   /** The same brokers, for the failure detector. */
   readonly #statuses = new WeakMap<BrokerNode, BrokerStatus>();
   readonly #detector: FailureDetector;
+  /** The slow nodes that have not responded to a probe yet. */
+  readonly #probed = new Set<string>();
   #isAskingOthers = false;
   /** Set while the watched node knows no active controller. */
   #controllerSearch: Timer | undefined;
@@ -255,12 +257,25 @@ export class MetadataCache implements ClusterView {
     }
   }
 
-  /** MC4, for a client without a watch. */
+  /**
+   * MC4, for a client without a watch. The node itself is asked first: another one might report a restart that preceded
+   * the current connection.
+   */
   async #checkSlowNode(address: string): Promise<void> {
     if (this.#isAskingOthers || this.#watch !== undefined) return;
-    this.#isAskingOthers = true;
-    await this.#askOthers(address);
-    this.#isAskingOthers = false;
+    if (this.#probed.has(address)) {
+      this.#isAskingOthers = true;
+      await this.#askOthers(address);
+      this.#isAskingOthers = false;
+      return;
+    }
+    const { pool, options } = this.#parts;
+    this.#probed.add(address);
+    await requestBrokers(pool.channel(address), options.requestTimeoutMs)
+      .then((response) => this.#applyResponse(response, address))
+      // The slow call reports its own failure.
+      .catch(() => {});
+    this.#probed.delete(address);
   }
 
   /** Updates the brokers from another node of this cluster, and returns its address. */
