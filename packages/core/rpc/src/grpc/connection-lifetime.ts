@@ -6,12 +6,29 @@
  * connection.
  */
 import type { ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
-import type { Timer } from '@barnabas/common';
+import type { Timer, Timers } from '@barnabas/common';
 import { systemTimers } from '@barnabas/common/system';
 import type { ConnectionAge } from '../limits.js';
 
 /** Random variation of the maximum age, so that connections opened together do not close together. */
 const AGE_JITTER = 0.1;
+/** How long the socket of a destroyed session may take to send its last bytes. */
+export const LINGER_MS = 10_000;
+
+/**
+ * Node closes the socket of a destroyed session only after its pending write, and after a graceful close only once the
+ * peer has closed too. The socket to a lost machine would stay for 15 minutes, and a stopping server would wait for it.
+ */
+export function limitLinger(session: ServerHttp2Session, timers: Timers = systemTimers): void {
+  let timer: Timer | undefined;
+  // `session.socket` is a proxy that cannot destroy the socket, but `once` returns the socket itself.
+  const socket = session.socket.once('close', () => timer?.cancel());
+  const destroy = session.destroy.bind(session);
+  session.destroy = (...parameters) => {
+    if (!socket.destroyed) timer ??= timers.after(LINGER_MS, () => socket.destroy());
+    destroy(...parameters);
+  };
+}
 
 export class ConnectionLifetime {
   #openCalls = 0;

@@ -20,7 +20,7 @@ import { rejectAll, service } from '../role.js';
 import { StreamRecorder, record, TestDefinition, text } from '../test-kit/index.js';
 import type { StreamEnd } from '../stream-base.js';
 import type { Connector, MessageStream, RunningServer } from '../types.js';
-import { ConnectionLifetime } from './connection-lifetime.js';
+import { ConnectionLifetime, LINGER_MS } from './connection-lifetime.js';
 import { serve } from './server.js';
 import type { ServeOptions } from './server.js';
 
@@ -127,6 +127,28 @@ test('a server that closes its connections ends their streams, and accepts new c
   server?.closeConnections?.(0);
   expect((await chat.closed)?.errorName).toBe('NETWORK_EXCEPTION');
   expect(text(await client.unary(record('after')))).toBe('after');
+});
+
+test('a server releases the socket of a peer that has stopped reading', async () => {
+  let open = 0;
+  const connectionGate = { opened: () => (open++, 0), closed: () => void open-- };
+  await start({ connectionGate });
+  const peer = connect({ port: server?.port ?? 0, host: '127.0.0.1', allowHalfOpen: true }).on('error', () => {});
+  const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0', 'latin1');
+  peer.write(preface);
+  try {
+    await once(peer, 'readable');
+    jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate'] });
+    server?.closeConnections?.(0);
+    const isReleased = (): boolean => {
+      jest.advanceTimersByTime(LINGER_MS);
+      return open === 0;
+    };
+    await until(isReleased, { timeoutMs: 4_000 });
+  } finally {
+    jest.useRealTimers();
+    peer.destroy();
+  }
 });
 
 test('a closing connection still responds to pings, so keepalive does not end its streams', async () => {

@@ -52,7 +52,7 @@ import { applyTrust } from '@barnabas/common/trust';
 import type { PeerFacts } from '../admission.js';
 import type { MonitoredConnection } from './connection-monitor.js';
 import { Dialer } from './dialer.js';
-import { ConnectionLifetime } from './connection-lifetime.js';
+import { ConnectionLifetime, limitLinger } from './connection-lifetime.js';
 import { deferResets } from './stream-resets.js';
 import type { ConnectionAge, ServerLimits } from '../limits.js';
 import { certificateFacts } from './connection-server.js';
@@ -145,6 +145,7 @@ export function tuneServer(
       session.once('close', () => sessions.delete(session));
       ensureCloseCallback(session);
       allowPingsWhileDraining(session);
+      limitLinger(session);
       session.setLocalWindowSize(limits.connectionWindowBytes);
       new ConnectionLifetime(session, age);
     });
