@@ -61,6 +61,10 @@ const leaderRolledBack: DirectedScenario = async (director) => {
   const { world } = director;
   const [leader, follower] = [director.broker(1), director.broker(2)];
   const replicaOn = ({ node }: ProductionBroker) => present(node?.driver.find(TOPIC, 0), 'a replica');
+  // The rollback is detected, and the partition stays offline, if the disk's generation advances after the snapshot.
+  const generation = (): number | undefined => leader.logs?.identity?.mark?.generation;
+  const previous = generation();
+  await director.until('the disk has a new generation', () => generation() !== previous);
   const restore = leader.snapshotDisk();
   const offset = replicaOn(leader).logEndOffset;
   await director.until('the follower has another record', () => replicaOn(follower).logEndOffset > offset);
