@@ -22,7 +22,7 @@ import { withLeader, withoutLearned } from './cluster-view.js';
 import type { BrokerNode, ClusterView, EnsureTopicOptions, TopicMetadata, TopicRefusal } from './cluster-view.js';
 import { Listeners } from './listeners.js';
 import { isUnreachable, requestBrokers } from './node-pool.js';
-import type { NodePool } from './node-pool.js';
+import type { NodePool, OtherNodes } from './node-pool.js';
 import { noSuchTopic, waitsOf } from './wait-warnings.js';
 import type { WaitNotice } from './wait-warnings.js';
 import { fromWireBroker } from './broker-conversion.js';
@@ -137,7 +137,7 @@ export class MetadataCache implements ClusterView {
   /** @internal The nodes that can take over from a silent one. None for a broker that the failure detector covers. */
   alternativesOf(address: string): readonly string[] {
     const isCovered = this.#isDirect && [...this.#brokers.values()].some((broker) => broker.address === address);
-    return isCovered ? [] : this.#parts.pool.othersThan(address);
+    return isCovered ? [] : (this.#parts.pool.otherNodes?.than(address) ?? []);
   }
 
   /** Cancels the watch and all scheduled refreshes. */
@@ -279,8 +279,8 @@ export class MetadataCache implements ClusterView {
   }
 
   /** Updates the brokers from another node of this cluster, and returns its address. */
-  async #askOthers(silent: string, isUsable?: Parameters<NodePool['askOthers']>[1]): Promise<string | undefined> {
-    const other = await this.#parts.pool.askOthers(silent, isUsable);
+  async #askOthers(silent: string, isUsable?: Parameters<OtherNodes['ask']>[1]): Promise<string | undefined> {
+    const other = await this.#parts.pool.otherNodes?.ask(silent, isUsable);
     if (other === undefined || this.#closed) return undefined;
     if (this.#clusterId !== '' && this.#clusterId !== other.response.clusterId) return undefined;
     this.#applyResponse(other.response, other.address);
@@ -456,7 +456,7 @@ export class MetadataCache implements ClusterView {
     const { pool } = this.#parts;
     const responsive = await this.#askOthers(silent);
     if (responsive === undefined || this.#watchFailures === 0) return;
-    pool.moveTo(responsive);
+    pool.otherNodes?.moveTo(responsive);
     this.#openWatch();
   }
 
@@ -470,7 +470,7 @@ export class MetadataCache implements ClusterView {
       if (other === undefined) {
         this.#searchController(watched, Math.min(CONTROLLER_SEARCH.maxMs, CONTROLLER_SEARCH.factor * pauseMs));
       } else {
-        pool.moveTo(other);
+        pool.otherNodes?.moveTo(other);
         this.#openWatch();
       }
     };

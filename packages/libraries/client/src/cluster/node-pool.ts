@@ -34,6 +34,19 @@ export interface NodeCallOptions {
   readonly timeoutMs?: number;
 }
 
+/** @internal Finds a replacement for a node that is silent or cut off. */
+export interface OtherNodes {
+  /** A few of the other nodes, chosen at random. */
+  than(address: string): readonly string[];
+  /** Requests the brokers from them. Resolves with the first usable response, if there is one. */
+  ask(
+    silent: string,
+    isUsable?: (response: v1.GetMetadataResponse) => boolean,
+  ): Promise<{ address: string; response: v1.GetMetadataResponse } | undefined>;
+  /** Makes the node the current one. */
+  moveTo(address: string): void;
+}
+
 /** Shorter than the check interval of WaitWarnings. */
 const PROBE_MS = 2_500;
 /** How often a call without a response is reported to `onSlowCall`. */
@@ -51,6 +64,15 @@ export class NodePool {
   readonly bootstrapFailedAtMs?: Map<string, number> = new Map();
   /** @internal Called repeatedly while a call waits for the node at this address. */
   onSlowCall?: ((address: string) => void) | undefined;
+  /** @internal Optional, so that a program's own pool need not have it. */
+  readonly otherNodes?: OtherNodes = {
+    than: (address) => this.#othersThan(address),
+    ask: (silent, isUsable = () => true) => this.#askOthers(silent, isUsable),
+    moveTo: (address) => {
+      const index = this.#addresses().indexOf(address);
+      if (index !== -1) this.#current = index;
+    },
+  };
   readonly #parts: NodePoolParts;
   #others: readonly string[] = [];
   #current = 0;
@@ -110,32 +132,6 @@ export class NodePool {
     if (this.#addresses().length === 0) return;
     if (address === this.address) this.#current = (this.#current + 1) % this.#addresses().length;
     else if (address === this.bootstrapAddress) this.#current++;
-  }
-
-  /** @internal A few of the other nodes, chosen at random. */
-  othersThan(address: string): readonly string[] {
-    const others = this.#addresses().filter((other) => other !== address);
-    const start = others.length > NODES_ASKED_AT_ONCE ? this.#parts.environment.random.below(others.length) : 0;
-    return [...others.slice(start), ...others.slice(0, start)].slice(0, NODES_ASKED_AT_ONCE);
-  }
-
-  /** @internal Requests the brokers from other nodes. Resolves with the first usable response, if there is one. */
-  async askOthers(
-    silent: string,
-    isUsable: (response: v1.GetMetadataResponse) => boolean = () => true,
-  ): Promise<{ address: string; response: v1.GetMetadataResponse } | undefined> {
-    const calls = this.othersThan(silent).map(async (address) => {
-      const response = await requestBrokers(this.channel(address), PROBE_MS);
-      if (!isUsable(response)) throw new Error('The response is not usable');
-      return { address, response };
-    });
-    return Promise.any(calls).catch(() => undefined);
-  }
-
-  /** @internal Makes the node the current one. */
-  moveTo(address: string): void {
-    const index = this.#addresses().indexOf(address);
-    if (index !== -1) this.#current = index;
   }
 
   /** Whether the node responded to its last call. */
@@ -243,6 +239,21 @@ export class NodePool {
     } finally {
       slow?.cancel();
     }
+  }
+
+  #othersThan(address: string): readonly string[] {
+    const others = this.#addresses().filter((other) => other !== address);
+    const start = others.length > NODES_ASKED_AT_ONCE ? this.#parts.environment.random.below(others.length) : 0;
+    return [...others.slice(start), ...others.slice(0, start)].slice(0, NODES_ASKED_AT_ONCE);
+  }
+
+  #askOthers(silent: string, isUsable: (response: v1.GetMetadataResponse) => boolean): ReturnType<OtherNodes['ask']> {
+    const calls = this.#othersThan(silent).map(async (address) => {
+      const response = await requestBrokers(this.channel(address), PROBE_MS);
+      if (!isUsable(response)) throw new Error('The response is not usable');
+      return { address, response };
+    });
+    return Promise.any(calls).catch(() => undefined);
   }
 
   /** There is no backoff during the first round over all nodes. */
