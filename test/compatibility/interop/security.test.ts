@@ -187,8 +187,11 @@ const itIf = (language: Language) => (present.includes(language) ? it : it.skip)
 
 itIf('python')('the Python snippet in the security guide connects', async () => {
   const { command } = await example('python', 'quickstart');
+  // The guide links to these settings. `npm run check -- channels` compares the example's with the manual's.
+  const connection = fs.readFileSync(path.join(repository, 'examples/clients/python/connection.py'), 'utf8');
   const lines = [
     `import base64, grpc`,
+    /^OPTIONS\b.*?^\]$/ms.exec(connection)?.[0],
     `from barnabas.v1 import metadata_service_pb2 as metadata, metadata_service_pb2_grpc`,
     `password = open("password.txt", "rb").readline().strip()`,
     (blocks('python')[0] ?? '').replace('localhost:7600', address),
