@@ -1,4 +1,5 @@
 /** How a client learns that a broker is fenced, also if that broker was its source of metadata. */
+import { sleep } from '@barnabas/common';
 import { BarnabasError, v1 } from '@barnabas/protocol';
 import { createConnector, HEARTBEAT_HEADER, LocalNetwork, rejectAll, service } from '@barnabas/rpc';
 import type { Channel, ResponseStream } from '@barnabas/rpc';
@@ -42,8 +43,12 @@ function start(topics: 'all' | 'asked', route: 'leaders' | 'bootstrap' = 'leader
   for (const id of [1, 2, 3]) {
     const registration = service(v1.MetadataServiceDefinition, {
       ...rejectAll(v1.MetadataServiceDefinition),
-      getMetadata: async () =>
-        state.silent.has(id) ? new Promise<never>(() => {}) : v1.GetMetadataResponse.create(metadata(id)),
+      async getMetadata(_request, { timeoutMs = 0 }) {
+        if (!state.silent.has(id)) return v1.GetMetadataResponse.create(metadata(id));
+        // The deadline passes in the test's virtual time.
+        await sleep(environment.timers, timeoutMs);
+        throw new BarnabasError('REQUEST_TIMED_OUT', 'silent');
+      },
       watchMetadata(_request, stream, { headers }) {
         stream.handle({ onMessage() {}, onClose() {} });
         watches.push({ id, stream, intervalMs: headers.get(HEARTBEAT_HEADER) });
@@ -135,7 +140,20 @@ test('a call without a watch waits for a busy broker, and only until that broker
     expect(disconnected).toEqual([]);
     if (second === 9) state.fenced.add(1);
     time.advance(1_000);
+    await settle();
+    time.advance(250);
   }
+  await settle();
+  expect(disconnected).toEqual(['broker:1']);
+});
+
+test('a call without a watch leaves a fenced broker that responds but is cut off from the controllers', async () => {
+  const { state, disconnected, pool, time } = start('asked');
+  state.cutOff.add(1);
+  pool.call(() => new Promise(() => {})).catch(() => {});
+  time.advance(1_000);
+  // Only the other nodes know of the fencing.
+  state.fenced = { has: (id: number) => id === 1 && state.metadataOffset > 2 } as Set<number>;
   await settle();
   expect(disconnected).toEqual(['broker:1']);
 });

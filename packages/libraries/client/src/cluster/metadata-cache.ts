@@ -45,6 +45,8 @@ type Watch = MessageStream<v1.WatchMetadataResponse, never>;
 const WIDEN_WATCH_AFTER_MS = 50;
 /** MC4: the watch leaves a silent node after three intervals, so before that node's session has timed out. */
 const DIRECT_WATCH = { headers: { [HEARTBEAT_HEADER]: '1000' } };
+/** MC4: short, because a broker that is replaced at once is fenced only briefly. */
+const SLOW_NODE_PROBE_MS = 250;
 /** MC4: the pauses between the searches for a node that knows a controller. They grow, because the quorum may be lost. */
 const CONTROLLER_SEARCH = { firstMs: 500, factor: 1.25, maxMs: 30_000 };
 
@@ -61,9 +63,7 @@ export class MetadataCache implements ClusterView {
   /** The same brokers, for the failure detector. */
   readonly #statuses = new WeakMap<BrokerNode, BrokerStatus>();
   readonly #detector: FailureDetector;
-  /** The slow nodes that have not responded to a probe yet. */
-  readonly #probed = new Set<string>();
-  #isAskingOthers = false;
+  #isCheckingSlowNode = false;
   /** Set while the watched node knows no active controller. */
   #controllerSearch: Timer | undefined;
   #brokersOffset = -1;
@@ -262,20 +262,19 @@ export class MetadataCache implements ClusterView {
    * the current connection.
    */
   async #checkSlowNode(address: string): Promise<void> {
-    if (this.#isAskingOthers || this.#watch !== undefined) return;
-    if (this.#probed.has(address)) {
-      this.#isAskingOthers = true;
-      await this.#askOthers(address);
-      this.#isAskingOthers = false;
-      return;
-    }
-    const { pool, options } = this.#parts;
-    this.#probed.add(address);
-    await requestBrokers(pool.channel(address), options.requestTimeoutMs)
-      .then((response) => this.#applyResponse(response, address))
+    if (this.#isCheckingSlowNode || this.#watch !== undefined) return;
+    const { pool } = this.#parts;
+    this.#isCheckingSlowNode = true;
+    const hasController = await requestBrokers(pool.channel(address), SLOW_NODE_PROBE_MS)
+      .then((response) => {
+        this.#applyResponse(response, address);
+        return response.controllerId !== -1;
+      })
       // The slow call reports its own failure.
-      .catch(() => {});
-    this.#probed.delete(address);
+      .catch(() => false);
+    // A node that is cut off from the controllers responds, but never learns that it was fenced.
+    if (!hasController && !this.#closed) await this.#askOthers(address, ({ controllerId }) => controllerId !== -1);
+    this.#isCheckingSlowNode = false;
   }
 
   /** Updates the brokers from another node of this cluster, and returns its address. */
